@@ -3,9 +3,11 @@
 //! * [`worker_request`]: sends and resends the request to the worker
 //! * [`recheck`]: whether a call may still be sent after a delay
 //! * [`chunks`]: one request and its reply, chunked if they are large
+//! * [`question`]: continues a call whose tool requests input
 //! * [`reply`]: interprets a worker's reply
 
 mod chunks;
+mod question;
 mod recheck;
 mod reply;
 mod worker_request;
@@ -20,6 +22,7 @@ use contracts::{
     events::executor::{EffectOutcome, StepStarted},
     ids::{EventId, WorkspaceId},
     plan::PlanStep,
+    requester::Requester,
     step_error::StepError,
     time::Timestamp,
 };
@@ -38,9 +41,12 @@ use telemetry::{
         span::{self, ParentSpan, Span},
     },
 };
-use tokio::time::Instant;
+use tokio::{sync::mpsc, time::Instant};
 
-pub use self::recheck::is_outdated;
+pub use self::{
+    question::{PendingQuestion, follow_up},
+    recheck::is_outdated,
+};
 
 /// The parameters of an attempt, all of which were decided and stored beforehand.
 pub struct Call {
@@ -53,6 +59,7 @@ pub struct Call {
     /// True if the call occupies a concurrency slot. It is not resent, because the tool may still be working on it.
     pub is_limited: bool,
     pub inputs: Value,
+    pub requester: Requester,
     /// The completion token. Its hash is stored in the start event.
     pub token: String,
     pub traceparent: Option<String>,
@@ -60,6 +67,8 @@ pub struct Call {
     pub catalogue: Arc<Catalogue>,
     /// The ID of the stored start event.
     pub start_event: EventId,
+    /// Passes the tool's questions to the driver, which stores them.
+    pub questions: mpsc::UnboundedSender<PendingQuestion>,
 }
 
 /// The outcome of a call, and its span.
@@ -128,6 +137,15 @@ impl Call {
         if let Some(code) = &error {
             attributes.push(KeyValue::new(event_span::CODE, code.clone()));
         }
+        let action = self
+            .catalogue
+            .action(&self.workspace, &self.step.uses, &self.step.action);
+        let listing = action.and_then(|(_, it)| it.mcp.as_ref());
+        attributes.extend(crate::call_attributes::standard(
+            &self.step.action,
+            listing,
+            error.as_deref(),
+        ));
         tracer.record(Span {
             context,
             parent: Some(ParentSpan::local(span::event_span_id(self.start_event))),

@@ -8,6 +8,7 @@
 //! * [`capacity`]: claims and releases the slots of concurrency limits
 //! * [`batches`]: keeps the cost of a long batch linear
 //! * [`sending`]: dispatches the effect of a stored start event
+//! * [`questions`]: stores a tool's questions, and forwards their answers
 //! * [`failures`]: retries or postpones deliveries after a failure
 //! * [`rollback`]: raises the incident for a failed compensation
 //! * [`shutdown`]: finishes the effects that another process must not repeat
@@ -17,6 +18,7 @@ mod batches;
 mod capacity;
 mod decision_context;
 mod failures;
+mod questions;
 mod rollback;
 mod sending;
 mod shutdown;
@@ -30,9 +32,7 @@ use std::{
     time::Duration,
 };
 
-use contracts::{
-    event::Event, ids::EventId, record::RecordedEvent, subject::AggregateId, time::Timestamp,
-};
+use contracts::{event::Event, ids::EventId, subject::AggregateId, time::Timestamp};
 use domain::execution::{Execution, attempt_outcome, steps};
 use host::{
     aggregate::Aggregate as _,
@@ -107,6 +107,7 @@ pub async fn run(
         due: None,
         timers: BTreeSet::new(),
         calls: Calls::default(),
+        questions: questions::Questions::new(),
         armed: BTreeMap::new(),
         awaits_change_since: None,
         has_stored_outcome: false,
@@ -148,6 +149,7 @@ struct Driver<'a> {
     /// The timers that have fired since the last decision.
     timers: BTreeSet<String>,
     calls: Calls,
+    questions: questions::Questions,
     /// The timers that this driver has set since the last delivery, plus all timers that keep their original due
     /// time.
     armed: BTreeMap<String, ArmedTimer>,
@@ -223,6 +225,7 @@ impl Driver<'_> {
                 () = host.shutdown.cancelled() => return Ok(ExitReason::ShuttingDown),
                 Some(delivery) = wakes.recv() => self.accept_wake(delivery),
                 () = self.calls.next() => {}
+                () = self.questions.next() => {}
                 due = sleep(short_sleep) => self.due = self.due.max(Some(due)),
             }
         }
@@ -304,10 +307,11 @@ impl Driver<'_> {
                     cause: corruption.to_string(),
                 });
             }
-            if self.store_outcome().await? {
+            if self.store_question().await? || self.store_outcome().await? {
                 self.capacity.full.clear();
                 continue;
             }
+            self.forward_answers().await?;
             self.held.expire(self.host.ack_wait);
             self.yield_to_others();
             if self.held.is_empty() {
@@ -540,32 +544,6 @@ impl Driver<'_> {
         self.held.expire(self.host.ack_wait);
         self.yield_to_others();
         Some((self.held.cause()?, facts))
-    }
-
-    /// Runs the effect if the last stored event is the start of a step.
-    async fn send_started(
-        &mut self,
-        mut stored: Vec<RecordedEvent>,
-        cause: CausingWake,
-        facts: &ConfirmedCatalogue,
-    ) -> Result<(), ProcessingError> {
-        let Some(last) = stored.pop() else {
-            return Ok(());
-        };
-        assert!(
-            !stored
-                .iter()
-                .any(|it| matches!(it.event, Event::StepStarted(_))),
-            "a batch ends with its first start event, whose effect is sent next"
-        );
-        let event_id = last.id();
-        if let Event::StepStarted(started) = last.event {
-            failpoint::reach("after-started-stored");
-            let start = Start { started, event_id };
-            self.send(start, cause.wake, facts.started, &facts.catalogue)
-                .await?;
-        }
-        Ok(())
     }
 
     /// Releases each delivery that another process has used to take over an attempt. That process drives the

@@ -1,13 +1,21 @@
-//! Signals and comments sent to an unfinished execution.
+//! Signals, answers and comments sent to an unfinished execution.
 
 use compiler::{input::one_finding, schema::findings::INVALID_VALUE};
 use contracts::{
     canonical,
     event::Event,
-    operations::execution::{CommentInput, CommentOutput, SignalInput, SignalOutput},
+    operations::{
+        execution::{CommentInput, CommentOutput, SignalInput, SignalOutput},
+        question::{AnswerInput, AnswerOutput},
+    },
     problem::Problem,
+    question,
 };
-use domain::execution::intake;
+use domain::execution::{
+    intake,
+    questions::{self, AnswerError},
+};
+use serde_json::Value;
 
 use crate::{
     call::Call,
@@ -20,18 +28,7 @@ const TEXT_CHARS_MAX: usize = 2000;
 
 pub(crate) async fn signal(call: &Call<'_>, input: SignalInput) -> Result<SignalOutput, Problem> {
     if let Some(data) = &input.data {
-        crate::masked::reject_placeholder("/data", data)?;
-        let message = match canonical::to_bytes(data) {
-            Ok(bytes) if bytes.len() > DATA_BYTES_MAX => Some(format!(
-                "is {} bytes, but the limit is {DATA_BYTES_MAX}: send a reference to large data instead",
-                bytes.len()
-            )),
-            Ok(_) => None,
-            Err(error) => Some(error.to_string()),
-        };
-        if let Some(message) = message {
-            return Err(one_finding("/data", INVALID_VALUE, message));
-        }
+        check_data("/data", data, DATA_BYTES_MAX)?;
     }
     let by = call.actor();
     let history = commit_on_existing(call, input.execution_id, |state, now| {
@@ -79,4 +76,54 @@ pub(crate) async fn comment(
         commented_at: commented_at.ok_or_else(missing_event_error)?,
         position: Some(history.position()),
     })
+}
+
+pub(crate) async fn answer(call: &Call<'_>, input: AnswerInput) -> Result<AnswerOutput, Problem> {
+    let response = input.response.as_ref().filter(|it| !it.is_null());
+    if let Some(response) = response {
+        check_data("/response", response, question::BYTES_MAX)?;
+    }
+    let catalogue = call.catalogue().await?;
+    let history = commit_on_existing(call, input.execution_id, |state, now| {
+        let events = questions::answer(
+            state,
+            &input.question_id,
+            response,
+            call.actor(),
+            &catalogue,
+            now,
+        )?;
+        // The executor enforces this. Checking it here gives the requester the reason.
+        let is_stopped = questions::latest(state)
+            .any(|(step, _)| state.is_skill_stopped(&catalogue, &step.uses));
+        if is_stopped && response.is_some() && !events.is_empty() {
+            return Err(AnswerError::Stopped.into());
+        }
+        Ok(events)
+    })
+    .await?;
+    let answered_at = history.last(|event| {
+        let Event::QuestionAnswered(answer) = event else {
+            return None;
+        };
+        Some(answer.answered_at)
+    });
+    Ok(AnswerOutput {
+        execution_id: input.execution_id,
+        answered_at: answered_at.ok_or_else(missing_event_error)?,
+        position: Some(history.position()),
+    })
+}
+
+fn check_data(path: &str, data: &Value, bytes_max: usize) -> Result<(), Problem> {
+    crate::masked::reject_placeholder(path, data)?;
+    let message = match canonical::to_bytes(data) {
+        Ok(bytes) if bytes.len() <= bytes_max => return Ok(()),
+        Ok(bytes) => format!(
+            "is {} bytes, but the limit is {bytes_max}: send a reference to large data instead",
+            bytes.len()
+        ),
+        Err(error) => error.to_string(),
+    };
+    Err(one_finding(path, INVALID_VALUE, message))
 }

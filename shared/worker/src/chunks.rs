@@ -29,7 +29,7 @@ const CHUNK_BYTES: usize = 512 * 1024;
 const CALL_BYTES_MAX: usize = 32 * 1024 * 1024;
 
 /// The time after which a transfer without progress is abandoned.
-const IDLE_MAX: Duration = Duration::from_secs(30);
+pub(crate) const IDLE_MAX: Duration = Duration::from_secs(30);
 
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum TransferError {
@@ -138,16 +138,16 @@ impl Channel {
     }
 }
 
-/// The subscription for one transfer, which ends on drop.
-struct Transfer<'a> {
+/// The subscription for one transfer or question, which ends on drop.
+pub(crate) struct Transfer<'a> {
     channel: &'a Channel,
-    id: String,
+    pub(crate) id: String,
     subject: String,
     requests: Subscriber,
 }
 
 impl<'a> Transfer<'a> {
-    async fn open(channel: &'a Channel) -> Result<Self, TransferError> {
+    pub(crate) async fn open(channel: &'a Channel) -> Result<Self, TransferError> {
         // Use the last token of a new inbox as the transfer ID, because it is unique.
         let inbox = channel.client.new_inbox();
         let id = inbox.rsplit('.').next().unwrap_or_default().to_owned();
@@ -161,17 +161,19 @@ impl<'a> Transfer<'a> {
         })
     }
 
+    /// Returns the executor's next request and its reply subject. Cancel-safe.
+    pub(crate) async fn request(&mut self) -> Option<(Message, Subject)> {
+        loop {
+            let request = self.requests.next().await?;
+            if let Some(reply_to) = self.channel.caller(&request, &self.subject) {
+                return Some((request, reply_to));
+            }
+        }
+    }
+
     /// Returns the offset, payload and reply subject of the executor's next request.
     async fn next(&mut self) -> Result<(usize, Bytes, Subject), TransferError> {
-        let next = async {
-            loop {
-                let request = self.requests.next().await?;
-                if let Some(reply_to) = self.channel.caller(&request, &self.subject) {
-                    return Some((request, reply_to));
-                }
-            }
-        };
-        let next = timeout(IDLE_MAX, next).await.ok().flatten();
+        let next = timeout(IDLE_MAX, self.request()).await.ok().flatten();
         let (request, reply_to) = next.ok_or(TransferError::Abandoned)?;
         let offset = number(&request, OFFSET).ok_or(TransferError::Offset)?;
         Ok((offset, request.payload, reply_to))

@@ -13,6 +13,8 @@
 //! * [`serve`]: the main loop
 //! * [`waiting`]: calls that wait for room, and the time within which a call must start
 //! * [`progress`]: progress reports for running calls
+//! * [`requester`](mod@requester): who made a call; [`questions`]: requests for their input
+//! * [`requests`]: requests from the control plane that are not calls
 //! * [`markers`]: conditions that the control plane can query
 //! * [`link`]: the connection and its lossless shutdown
 //! * [`answers`]: the bounded reply cache
@@ -22,6 +24,9 @@ mod chunks;
 mod link;
 mod markers;
 mod progress;
+mod questions;
+mod requester;
+mod requests;
 mod serve;
 mod waiting;
 pub mod wire;
@@ -30,6 +35,8 @@ pub use contracts::{canonical::decimal, events::executor::Unavailable, step_erro
 pub use link::{Tls, Unanswered};
 pub use markers::Markers;
 pub use progress::Progress;
+pub use questions::ask;
+pub use requester::requester;
 pub use serve::{ConnectError, Limits, ServeError, Worker};
 pub use waiting::start_by;
 pub use wire::{Call, Failure, Reply, Request, Response};

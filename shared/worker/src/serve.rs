@@ -16,6 +16,8 @@ use crate::{
     answers::{Answers, Next},
     chunks::Channel,
     link::{Link, Tls, Unanswered},
+    questions,
+    requester::{self, REQUESTER},
     waiting::{self, Arrival, Waiting},
     wire::{Accepts, Call, Failure, IDEMPOTENCY_KEY, READS_ONLY, Reply, Request, Response, header},
 };
@@ -79,9 +81,9 @@ pub enum ServeError {
 /// A connection that serves skills.
 #[derive(Debug, Clone)]
 pub struct Worker {
-    link: Link,
-    limits: Limits,
-    caller_inbox: String,
+    pub(crate) link: Link,
+    pub(crate) limits: Limits,
+    pub(crate) caller_inbox: String,
 }
 
 impl Worker {
@@ -263,7 +265,10 @@ impl Worker {
         Ok(())
     }
 
-    async fn subscribe(&self, subject: String) -> Result<async_nats::Subscriber, ServeError> {
+    pub(crate) async fn subscribe(
+        &self,
+        subject: String,
+    ) -> Result<async_nats::Subscriber, ServeError> {
         let client = &self.link.client;
         let subscribed = client.queue_subscribe(subject.clone(), QUEUE_GROUP.to_owned());
         subscribed
@@ -378,6 +383,7 @@ where
                     reply_to,
                     accepts,
                 );
+                let work = REQUESTER.scope(requester::read(message), work);
                 let work = waiting::with_start_by(start_by, work);
                 self.keys.insert(self.at_work.spawn(work).id(), key);
             }
@@ -429,7 +435,7 @@ async fn work<H, A>(
     channel: Arc<Channel>,
     handler: Arc<H>,
     request: Request,
-    reply_to: Subject,
+    mut reply_to: Subject,
     accepts: Accepts,
 ) -> Option<Bytes>
 where
@@ -440,7 +446,12 @@ where
     let key = call.idempotency_key.clone();
     let action = format!("{}/{}", call.skill, call.action);
     let attempt = call.attempt;
-    let response = handler(request).await;
+    let handling = Box::pin(handler(request));
+    let response = if accepts.questions {
+        questions::relay(&channel, &mut reply_to, handling).await
+    } else {
+        handling.await
+    };
     let (code, is_failure) = match &response.reply {
         Reply::Output(_) => ("ok", false),
         Reply::Accepted(_) => ("accepted", false),

@@ -34,6 +34,7 @@ pub(crate) struct Accepts {
     /// Support for the optional fields of a [`Response`].
     pub native: bool,
     pub chunks: bool,
+    pub questions: bool,
 }
 
 impl Accepts {
@@ -43,6 +44,7 @@ impl Accepts {
         Self {
             native: has(NATIVE),
             chunks: has("chunks"),
+            questions: has("questions"),
         }
     }
 }

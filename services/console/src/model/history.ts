@@ -101,6 +101,8 @@ export interface StepState {
   native?: Json | undefined;
   /** Where the output deviates from the action's schema. */
   deviations?: Deviation[];
+  /** The tool's questions and the requester's answers. Both are absent if the reader may not see payloads. */
+  questions?: { request: Json | undefined; response?: Json | undefined }[];
   verdict?: Verdict | undefined;
   /** Whether the end user's confirmation replaces an approval. */
   needsConfirmation?: boolean;
@@ -495,6 +497,14 @@ function applyToStep(state: State, step: StepState, entry: HistoryEvent) {
       step.block = undefined;
       step.spans.push({ kind: 'run', from: at, attempt: step.attempts, isTakeover: data.takeover === true });
       return;
+    case 'execution.question.asked':
+      step.questions = [...(step.questions ?? []), { request: data.request }];
+      return;
+    case 'execution.question.answered': {
+      const question = step.questions?.at(-1);
+      if (question) question.response = data.response;
+      return;
+    }
     case 'execution.step.accepted':
       endSpan(step, at);
       step.status = 'waiting';

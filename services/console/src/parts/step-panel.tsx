@@ -204,6 +204,18 @@ export function StepPanel(props: Props) {
           )}
         </>
       )}
+      {step.questions?.map(({ request, response }, index) => (
+        <div key={index}>
+          <h3>Question from the tool</h3>
+          {request === undefined ? <Hidden /> : <Value value={request} />}
+          {response !== undefined && (
+            <>
+              <h3>Answer</h3>
+              <Value value={response} />
+            </>
+          )}
+        </div>
+      ))}
       {!step.batch && (step.status === 'completed' || step.status === 'compensated') && (
         <>
           <h3>Output</h3>

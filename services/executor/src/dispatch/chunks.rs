@@ -56,8 +56,19 @@ pub(super) async fn exchange(journal: &dyn Journal, call: Request) -> Result<Byt
             .await
             .map_err(ExchangeError::Request)?
     };
+    read_body(journal, transfer.subject, reply)
+        .await
+        .map_err(ExchangeError::Reply)
+}
+
+/// Returns the body of a reply from the skill at `subject`, and downloads it if it is large.
+pub(super) async fn read_body(
+    journal: &dyn Journal,
+    subject: String,
+    reply: Reply,
+) -> Result<Bytes, Failure> {
     match reply.header(DOWNLOAD) {
-        Some(id) => (transfer.download(id, &reply).await).map_err(ExchangeError::Reply),
+        Some(id) => Transfer { journal, subject }.download(id, &reply).await,
         None => Ok(reply.payload),
     }
 }

@@ -14,13 +14,7 @@ use tokio::time::Instant;
 
 use super::Call;
 
-/// Returns `true` if a hold covers a started step, or its skill has been disabled.
-fn is_stopped(state: &ExecutionState, started: &StepStarted, current: &Catalogue) -> bool {
-    let skill = current.skill(&state.workspace, &started.pin);
-    state.covering_hold(current, &started.pin).is_some() || !skill.is_some_and(|it| it.enabled)
-}
-
-/// Returns `true` if a started step [is stopped](is_stopped), the policy has changed, or a vote has lapsed.
+/// Returns `true` if a started step [is stopped](ExecutionState::is_skill_stopped), the policy has changed, or a vote has lapsed.
 pub fn is_outdated(
     state: &ExecutionState,
     started: &StepStarted,
@@ -37,7 +31,7 @@ pub fn is_outdated(
         Some(run) if started.takeover => run.verdict_policy(&started.step_id),
         Some(_) | None => decided_on.policy_version(workspace),
     };
-    is_stopped(state, started, current)
+    state.is_skill_stopped(current, &started.pin)
         || started
             .batch_approval
             .is_some_and(|id| blocks.clone().all(|it| it.opened.block_id != id))
@@ -88,7 +82,7 @@ impl Call {
         if resend == Resend::Poll {
             let is_cancelled = step.compensates.is_none()
                 && state.stop_with_code(FailureCode::Cancelled).is_some();
-            return !is_cancelled && !is_stopped(&state, &self.started, &catalogue);
+            return !is_cancelled && !state.is_skill_stopped(&catalogue, &self.started.pin);
         }
         // Only the verifier can determine whether the task still covers the step.
         let needs_verdict = resend == Resend::Delayed && step.relies_on_task();

@@ -4,6 +4,7 @@ use compiler::binding::json_size;
 use contracts::{
     canonical::{decimal, parsing::Reader},
     events::executor::{EffectOutcome, Unavailable},
+    question::{self, WorkerQuestion},
     size::RESULT_BYTES_MAX,
     step_error::StepError,
     truncate,
@@ -48,13 +49,33 @@ struct WorkerError {
     may_have_been_done: bool,
 }
 
-pub(super) fn parse_reply(payload: &[u8]) -> Result<ReplyStatus, Failure> {
+pub(super) enum Parsed {
+    Status(ReplyStatus),
+    Question(WorkerQuestion),
+}
+
+pub(super) fn parse_reply(payload: &[u8]) -> Result<Parsed, Failure> {
     if payload.len() > RESULT_BYTES_MAX {
         return Err(Failure::result_too_large(payload.len()));
     }
-    let mut reply = Reader::WORKER_REPLY
+    let reply = Reader::WORKER_REPLY
         .value(payload)
         .map_err(|error| invalid(&error.to_string()))?;
+    let Some(question) = reply.get("question") else {
+        return parse_status(reply).map(Parsed::Status);
+    };
+    let question = WorkerQuestion::deserialize(question)
+        .map_err(|error| invalid(&format!("invalid `question`: {error}")))?;
+    if json_size(&question.request) > question::BYTES_MAX {
+        return Err(invalid(&format!(
+            "the question exceeds {} bytes",
+            question::BYTES_MAX
+        )));
+    }
+    Ok(Parsed::Question(question))
+}
+
+fn parse_status(mut reply: Value) -> Result<ReplyStatus, Failure> {
     let mut take = |name| {
         reply
             .as_object_mut()?

@@ -5,8 +5,10 @@ use std::sync::Arc;
 
 use contracts::{
     canonical::Digest,
+    event::Event,
     events::executor::StepStarted,
     ids::{EventId, StepId},
+    record::RecordedEvent,
 };
 use domain::{
     catalogue::Catalogue,
@@ -16,13 +18,14 @@ use domain::{
         steps,
     },
 };
-use host::{failpoint, processing_error::ProcessingError};
+use host::{catalogue::ConfirmedCatalogue, failpoint, processing_error::ProcessingError};
 use tokio::time::Instant;
 
 use super::{Driver, FACTS_AGE_MAX};
 use crate::{
     calls::FinishedAttempt,
     dispatch::{self, Call},
+    held::CausingWake,
 };
 
 /// A step's start event and its stored ID.
@@ -40,6 +43,32 @@ enum Effect {
 }
 
 impl Driver<'_> {
+    /// Runs the effect if the last stored event is the start of a step.
+    pub(super) async fn send_started(
+        &mut self,
+        mut stored: Vec<RecordedEvent>,
+        cause: CausingWake,
+        facts: &ConfirmedCatalogue,
+    ) -> Result<(), ProcessingError> {
+        let Some(last) = stored.pop() else {
+            return Ok(());
+        };
+        assert!(
+            !stored
+                .iter()
+                .any(|it| matches!(it.event, Event::StepStarted(_))),
+            "a batch ends with its first start event, whose effect is sent next"
+        );
+        let event_id = last.id();
+        if let Event::StepStarted(started) = last.event {
+            failpoint::reach("after-started-stored");
+            let start = Start { started, event_id };
+            self.send(start, cause.wake, facts.started, &facts.catalogue)
+                .await?;
+        }
+        Ok(())
+    }
+
     /// Runs the effect of a start event that was just stored. If storing it was slow, or if it takes over an earlier
     /// attempt, first rechecks the catalog and the log, because the attempt may have been held or cancelled.
     pub(super) async fn send(
@@ -185,12 +214,14 @@ impl Driver<'_> {
             may_repeat: !run.repeat_needs_confirmation(step, state.rules),
             is_limited: self.is_limited(&step.id, catalogue),
             inputs,
+            requester: state.requester_of(&started),
             token: token(&self.token_secret, &started.step_id, started.attempt),
             traceparent: state.traceparent.clone(),
             tracestate: state.tracestate.clone(),
             catalogue: Arc::clone(catalogue),
             started,
             start_event: event_id,
+            questions: self.questions.sender.clone(),
         }))
     }
 }

@@ -35,6 +35,7 @@ use super::{
     credential::{CHECK_EVERY, Credential},
     message,
     page::Page,
+    parameters::FeedParameters,
     progress::ProgressWatch,
     slots::{FeedSlot, PagePermit},
     watch::{FellBehind, NewEvent, Watch},
@@ -52,6 +53,25 @@ use crate::{
 /// within milliseconds.
 const STATUS_TIMEOUT: Duration = Duration::from_millis(500);
 
+/// The reports from workers that a feed includes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Reports {
+    None,
+    WhileRunning,
+    /// Also those that follow the end of the execution, which are the updates of a subscribed resource.
+    All,
+}
+
+impl Reports {
+    pub fn requested(parameters: &mut FeedParameters) -> Self {
+        match (parameters.flag("progress"), parameters.flag("updates")) {
+            (_, true) => Self::All,
+            (true, false) => Self::WhileRunning,
+            (false, false) => Self::None,
+        }
+    }
+}
+
 /// Streams an execution's events as complete `CloudEvents`, from the beginning or from `after`, until it finishes.
 /// A client that resumes after the end receives a 204, which tells a browser not to reconnect.
 pub async fn watch(
@@ -59,7 +79,7 @@ pub async fn watch(
     principal: &Principal,
     execution: ExecutionId,
     after: Option<Positions>,
-    with_progress: bool,
+    reports: Reports,
     headers: &HeaderMap,
 ) -> Result<Response, HttpRejection> {
     let after = after.unwrap_or_default();
@@ -85,6 +105,7 @@ pub async fn watch(
         credential: Credential::of(api, principal, headers),
         slot,
         progress: None,
+        reports,
         collector: SecretCollector::default(),
     };
     let shutdown = feed.host.shutdown.clone();
@@ -95,13 +116,13 @@ pub async fn watch(
     if feed.head.is_none() {
         return Err(Problem::of(Code::ExecutionNotFound).into());
     }
-    if feed.unread.is_empty() && feed.finished {
+    if feed.unread.is_empty() && feed.is_over() {
         return Ok(StatusCode::NO_CONTENT.into_response());
     }
     let access = &feed.payload_access;
     let requester = feed.requester.as_ref();
     access.note_read(requester, Target::Execution(execution));
-    if with_progress && access.allows(requester) {
+    if reports != Reports::None && access.allows(requester) {
         feed.progress = Some(api.feeds.progress.watch(&feed.aggregate));
     }
     let events = stream::unfold(feed, async |mut feed| {
@@ -136,6 +157,7 @@ struct Feed {
     credential: Credential,
     slot: FeedSlot,
     progress: Option<ProgressWatch>,
+    reports: Reports,
     collector: SecretCollector,
 }
 
@@ -147,6 +169,10 @@ enum Phase {
 }
 
 impl Feed {
+    fn is_over(&self) -> bool {
+        self.finished && self.reports != Reports::All
+    }
+
     fn is_reading(&self) -> bool {
         matches!(self.phase, Phase::Reading)
     }
@@ -197,6 +223,7 @@ impl Feed {
                 Err(FellBehind) => return Some(self.close(TOO_SLOW)),
             }
             let shutdown = self.host.shutdown.clone();
+            let is_over = self.is_over();
             let received = match &mut self.phase {
                 Phase::Reading => {
                     let read = tokio::select! {
@@ -209,7 +236,7 @@ impl Feed {
                     }
                     continue;
                 }
-                Phase::Live(_) if self.finished => return None,
+                Phase::Live(_) if is_over => return None,
                 Phase::Live(live) => tokio::select! {
                     biased;
                     () = shutdown.cancelled() => return None,
@@ -381,10 +408,17 @@ impl Feed {
     }
 
     fn render_progress(&self, mut report: StepProgress) -> Option<Message> {
-        if let Some(secrets) = self.secrets()
-            && let Some(text) = &mut report.message
-        {
-            secrets.mask_text(text);
+        if let Some(secrets) = self.secrets() {
+            for text in report
+                .message
+                .iter_mut()
+                .chain(&mut report.updated_resource)
+            {
+                secrets.mask_text(text);
+            }
+            if let Some(log) = &mut report.log {
+                secrets.mask_data(&mut log.data);
+            }
         }
         Message::default().event(SSE_EVENT).json_data(report).ok()
     }

@@ -216,6 +216,10 @@ fn matching_events(name: &str) -> Vec<EventName> {
 
 /// Returns whether the caller has the grant to read the event's kind of aggregate.
 fn may_read(principal: &Principal, event: EventName) -> bool {
+    // An activation changes which actions are offered, and reveals only the bundle's hash.
+    if event == EventName::PolicyActivated && Grant::SkillRead.is_held_by(&principal.actor) {
+        return true;
+    }
     let grant = match event.aggregate() {
         AggregateKind::Skill => Grant::SkillRead,
         AggregateKind::Policy => Grant::PolicyRead,

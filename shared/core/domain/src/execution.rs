@@ -7,10 +7,12 @@
 //! * [`comparison`]: the number of requests that resemble a pending one
 //! * `rollback`: rollback of a failed or cancelled run
 //! * `batch`: the items of a batch; `polling`: steps that repeat until a condition holds
+//! * [`questions`]: a running tool's requests for input, and their answers
 //! * [`waits`]: the timers that a state waits for
 //! * `state`, `step`: the states of an execution and its steps; `queries`: queries on a state
 //! * `fold`: the events that are legal in each state
 //! * `authority`: the drafter of a plan, and the person that a task acts for
+//! * [`accounts`]: for whom a step acts, and with whose account
 //! * `effective`: a step's current inputs, amount, idempotency key and authors
 //! * `influence`: who changed a step's inputs or output after submission
 //! * `held`: steps blocked by holds
@@ -20,6 +22,7 @@
 //! Deciders are idempotent: the same input on the resulting state produces no events, so redelivery is harmless. An
 //! event that is illegal in its state folds to `Corrupt`, after which nothing more is decided.
 
+pub mod accounts;
 pub mod attempt_outcome;
 mod authority;
 mod batch;
@@ -33,6 +36,7 @@ pub mod intake;
 pub mod planning;
 mod polling;
 mod queries;
+pub mod questions;
 mod reservation;
 mod rollback;
 pub mod running;

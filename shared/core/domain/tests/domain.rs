@@ -14,6 +14,7 @@
 )]
 
 mod domain {
+    mod accounts;
     mod answers;
     mod approvals;
     mod caller_steps;
@@ -42,6 +43,7 @@ mod domain {
     mod planning;
     mod playbooks;
     mod principals;
+    mod questions;
     mod reports;
     mod resolving;
     mod retention;

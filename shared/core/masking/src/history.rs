@@ -154,6 +154,11 @@ impl SecretCollector {
             Event::StepFailed(it) => {
                 self.add_output(&it.step_id, it.polled.as_ref().map(|it| &it.output), skills);
             }
+            Event::QuestionAnswered(it) => {
+                if let Some(response) = &it.response {
+                    self.secrets.add_credentials(response);
+                }
+            }
             Event::StepReported(it) => self.add_output(&it.step_id, it.output.as_ref(), skills),
             Event::StepResolved(it) => self.add_output(&it.step_id, it.output.as_ref(), skills),
             _ => {}

@@ -41,6 +41,7 @@ const CONTENT_FIELDS: &[&str] = &[
     "reason",
     "reasons",
     "request",
+    "response",
     "skippedBecause",
     "text",
     "until",

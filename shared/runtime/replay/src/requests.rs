@@ -6,8 +6,8 @@ use std::sync::Arc;
 use contracts::{
     event::Event,
     events::intake::{
-        ExecutionApproved, ExecutionRejected, IntentReceived, ReportedOutcome, StepCorrected,
-        StepReported,
+        ExecutionApproved, ExecutionRejected, IntentReceived, QuestionAnswered, ReportedOutcome,
+        RetryRequested, StepCorrected, StepReported,
     },
     ids::StepId,
     record::RecordedEvent,
@@ -21,6 +21,7 @@ use domain::{
             self, Ballot, Decision, Rejection, Report, ReportedFailure, ResolutionRequest, Retry,
             RetryChanges, Submission,
         },
+        questions,
     },
     schedule,
 };
@@ -88,25 +89,14 @@ pub fn derive(
         Event::Resumed(event) => derive_request(state, |execution| {
             intake::resume(execution, event.run_id, &event.by, event.resumed_at)
         }),
-        Event::RetryRequested(event) => derive_request(state, |execution| {
-            let run = event.run_id;
-            let reason = event.reason.as_deref();
-            let retry = Retry {
-                run,
-                confirm: &event.confirmed,
-                by: &event.by,
-                reason,
-            };
-            let events =
-                intake::retry_from(execution, &retry, event.from.as_ref(), event.requested_at)?;
-            intake::drop_failed_items(execution, events, &event.dropped)
-        }),
+        Event::RetryRequested(event) => derive_retry(state, event),
         Event::StepReopened(event) => derive_request(state, |execution| {
             let run = event.run_id;
             let at = event.reopened_at;
             intake::reopen(execution, run, &event.step_id, &event.by, at).map(|event| vec![event])
         }),
         Event::StepCorrected(event) => derive_corrected(state, event, &catalogue()),
+        Event::QuestionAnswered(event) => derive_answer(state, event, &catalogue()),
         Event::ExecutionSignalled(event) => derive_request(state, |execution| {
             let name = &event.name;
             let data = event.data.as_ref();
@@ -121,7 +111,13 @@ pub fn derive(
         }),
         Event::StepCompared(event) => derive_compared(state, event),
         Event::StepClaimed(event) => derive_request(state, |execution| {
-            intake::claim(execution, event.token_hash, &event.by, event.claimed_at)
+            intake::claim(
+                execution,
+                event.token_hash,
+                event.call_digest,
+                &event.by,
+                event.claimed_at,
+            )
         }),
         Event::StepReported(event) => derive_reported(state, event),
         Event::StepResolved(event) => derive_request(state, |execution| {
@@ -293,4 +289,33 @@ fn decide_rejection(state: &Execution, event: &ExecutionRejected) -> Decision {
         &event.reason,
         event.rejected_at,
     )
+}
+
+fn derive_answer(state: &Execution, event: &QuestionAnswered, catalogue: &Catalogue) -> Derivation {
+    derive_request(state, |execution| {
+        questions::answer(
+            execution,
+            &event.question_id,
+            event.response.as_ref(),
+            &event.by,
+            catalogue,
+            event.answered_at,
+        )
+    })
+}
+
+fn derive_retry(state: &Execution, event: &RetryRequested) -> Derivation {
+    derive_request(state, |execution| {
+        let run = event.run_id;
+        let reason = event.reason.as_deref();
+        let retry = Retry {
+            run,
+            confirm: &event.confirmed,
+            by: &event.by,
+            reason,
+        };
+        let events =
+            intake::retry_from(execution, &retry, event.from.as_ref(), event.requested_at)?;
+        intake::drop_failed_items(execution, events, &event.dropped)
+    })
 }

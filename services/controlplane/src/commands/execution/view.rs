@@ -27,6 +27,17 @@ pub fn render_values(screen: Screen, values: &StepValues) -> String {
         let shown = value.as_ref().map(|value| pretty_json(value, "  "));
         lines.extend(shown.map(|shown| format!("{topic}\n{shown}")));
     }
+    for question in values.questions.iter().flatten() {
+        lines.push(format!(
+            "question {}\n{}",
+            question.question_id,
+            pretty_json(&question.request, "  ")
+        ));
+        lines.push(match &question.response {
+            Some(response) => format!("answer\n{}", pretty_json(response, "  ")),
+            None => "not answered".to_owned(),
+        });
+    }
     if let Some(deviations) = &values.deviations {
         lines.push("deviations from the output schema".to_owned());
         lines.extend(format_findings(deviations.iter()).map(|line| format!("  {line}")));

@@ -225,12 +225,18 @@ fn call_headers() -> Vec<Header> {
             "Cp-Accepts",
             json!({ "type": "string" }),
             "The extensions that the executor supports, separated by commas: `native` for the optional \
-             fields of a reply, `chunks` for replies over 1 MiB.",
+             fields of a reply, `chunks` for replies over 1 MiB, `questions` for requests for input.",
         ),
         optional_header(
             "Cp-Reads-Only",
             json!({ "enum": ["true", "false"] }),
             "Whether the signed manifest declares the action as a read.",
+        ),
+        optional_header(
+            "Cp-Requester",
+            json!({ "type": "string" }),
+            "The requester as JSON: `principal`, `user`, `connectionId` and `session`. Calls may share state only if \
+             `session` is equal.",
         ),
         traceparent(),
         tracestate(),

@@ -10,8 +10,8 @@ use crate::{
     facts::Actor,
     hold::HoldScope,
     ids::{
-        BlockId, DestinationName, DraftId, ExecutionId, InstallationId, IntentId, PlanId, RunId,
-        ScheduleId, SignalName, SkillKey, SkillVersion, StepId,
+        BlockId, DestinationName, DraftId, ExecutionId, InstallationId, IntentId, PlanId,
+        QuestionId, RunId, ScheduleId, SignalName, SkillKey, SkillVersion, StepId,
     },
     manifest::SkillManifest,
     notice::NoticeRule,
@@ -150,6 +150,9 @@ payload! {
         step_id: StepId,
         /// The hash of the token that the requester will report the result with.
         token_hash: Digest,
+        /// The digest of the request's `callId`, by which a resumed run finds this step.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        call_digest: Option<Digest>,
         by: Actor,
         claimed_at: Timestamp,
         /// The time after which the step cannot start under this claim.
@@ -256,6 +259,19 @@ payload! {
         data: Option<Value>,
         by: Actor,
         signalled_at: Timestamp,
+    }
+
+    /// The requester answered a tool's question. The tool receives the answer only after this event is stored.
+    QuestionAnswered {
+        execution_id: ExecutionId,
+        run_id: RunId,
+        step_id: StepId,
+        question_id: QuestionId,
+        /// Omitted if the requester cannot answer.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        response: Option<Value>,
+        by: Actor,
+        answered_at: Timestamp,
     }
 
     /// A comment was added to give approvers more context about the request. It does not affect the execution.

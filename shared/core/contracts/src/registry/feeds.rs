@@ -165,6 +165,13 @@ static EXECUTION: Feed = Feed {
              clients that are allowed to read payloads.",
             schema: || schemars::schema_for!(bool),
         },
+        Parameter {
+            name: "updates",
+            location: ParameterLocation::Query,
+            description: "Like `progress`, but the feed stays open after the execution has finished, to report the \
+             updates of a resource that it subscribed to.",
+            schema: || schemars::schema_for!(bool),
+        },
     ],
     ends: true,
     errors: &[

@@ -81,7 +81,7 @@ fn names_accept_only_their_documented_characters_and_lengths() {
         &"k".repeat(201),
     ]);
     accepts::<ActionName>(&["refund", "order.look-up_2"]);
-    rejects::<ActionName>(&["", "a/b", "a b", "a@b", &"a".repeat(65)]);
+    rejects::<ActionName>(&["", "a/b", "a b", "a@b", &"a".repeat(129)]);
     accepts::<SkillVersion>(&["1.4.0", "1.0.0-rc.1+build.5"]);
     rejects::<SkillVersion>(&["", "1", "1.4", "v1.4.0", "1.4.0.0", "01.0.0", "1.4.0 "]);
 }

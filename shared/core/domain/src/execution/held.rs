@@ -17,6 +17,12 @@ use super::{
 use crate::catalogue::Catalogue;
 
 impl ExecutionState {
+    /// Returns whether a hold covers this execution's calls to a skill, or the skill has been disabled.
+    pub fn is_skill_stopped(&self, catalogue: &Catalogue, pin: &Pin) -> bool {
+        let skill = catalogue.skill(&self.workspace, pin);
+        self.covering_hold(catalogue, pin).is_some() || !skill.is_some_and(|it| it.enabled)
+    }
+
     /// Returns the first hold that covers this execution's steps that use the skill.
     pub fn covering_hold<'c>(
         &self,

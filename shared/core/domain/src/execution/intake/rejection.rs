@@ -202,6 +202,8 @@ pub enum Rejection {
     StepNotInFlight(StepId),
     #[error("a different result was already reported for step `{0}`")]
     AlreadyReported(StepId),
+    #[error(transparent)]
+    Answer(#[from] crate::execution::questions::AnswerError),
 }
 
 impl Rejection {
@@ -267,6 +269,7 @@ impl Rejection {
             | Self::OutputInvalid(_) => "INVALID_INPUT",
             Self::NotEligibleToResolve(_) => "MAY_NOT_RESOLVE",
             Self::NotRequester(_) => "FORBIDDEN",
+            Self::Answer(error) => error.code(),
             Self::TokenInvalid(_) => "TOKEN_INVALID",
             Self::StepNotInFlight(_) => "STEP_NOT_IN_FLIGHT",
             Self::AlreadyReported(_) => "ALREADY_REPORTED",

@@ -140,6 +140,9 @@ fn description(operation: OperationName) -> &'static str {
             "Delivers an external event that a step is waiting for, or will wait for later. Only the first \
              signal with a given name counts."
         }
+        OperationName::QuestionAnswer => {
+            "Answers the question of a running tool. Only the requester's first answer counts."
+        }
         OperationName::ExecutionComment => "Adds a comment for the approvers.",
         OperationName::ExecutionCallerReport => {
             "The requester reports that it has disconnected, or has collected the result."

@@ -98,6 +98,11 @@ pub fn requests() -> Vec<Request> {
             "repeated with different data",
             signal_twice,
         ),
+        single(
+            Operation::QuestionAnswer,
+            "without an open question",
+            answer_question,
+        ),
         single(Operation::ExecutionComment, "by anyone", comment),
         single(
             Operation::ExecutionCallerReport,
@@ -395,6 +400,19 @@ fn signal_twice(world: &World) -> Response {
         world.store_all(events);
     }
     signal(&world, 2)
+}
+
+fn answer_question(world: &World) -> Response {
+    to_execution(world, |state| {
+        domain::execution::questions::answer(
+            state,
+            &"q1".parse().unwrap(),
+            None,
+            &actor("sam"),
+            &domain::catalogue::Catalogue::default(),
+            world.time(),
+        )
+    })
 }
 
 fn comment(world: &World) -> Response {

@@ -4,7 +4,7 @@ use serde_json::json;
 
 use crate::{
     event::EventName,
-    operations::execution,
+    operations::{execution, question},
     problem::Code,
     registry::{
         examples::{EXECUTION, PLAN, PRINCIPAL},
@@ -148,6 +148,24 @@ operations! {
             emits: &[EventName::ExecutionSignalled],
             example: || json!({
                 "executionId": EXECUTION, "name": "delivered", "data": { "door": 7 },
+            }),
+        }
+    QuestionAnswer = "controlPlane.execution.question.answer",
+        question::AnswerInput => question::AnswerOutput,
+        command(Grant::ExecutionSignal) {
+            own_grant: Some(Grant::ExecutionSignalOwn),
+            section: Section::Extension,
+            pii: &["response"],
+            errors: &[
+                Code::ExecutionNotFound,
+                Code::StepNotInFlight,
+                Code::ExecutionCorrupt,
+                Code::Erased,
+            ],
+            emits: &[EventName::QuestionAnswered],
+            example: || json!({
+                "executionId": EXECUTION, "questionId": "q1",
+                "response": { "action": "accept", "content": { "room": "Lisbon" } },
             }),
         }
     ExecutionComment = "controlPlane.execution.comment",
