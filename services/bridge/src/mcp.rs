@@ -1,6 +1,8 @@
 //! Serves the tools, prompts and resources of an MCP server as actions.
 //!
-//! * [`connection`]: the connection, which is reopened when it is lost
+//! * `sessions`: separates the state of requesters; [`connection`]: a session's connection, reopened when it is lost
+//! * `exchange`: the messages of one call; `tasks` and `subscriptions`: work that outlasts a request
+//! * `client`: responds to the server's requests; `routing`: finds the call that a message belongs to
 //! * `endpoint`: starts or connects to a server; `http_client`: handles credentials and lost sessions over HTTP
 //! * [`digest`]: detects a tool that has changed
 //! * `outcome`: determines the outcome of the effect from the response or its absence
@@ -8,39 +10,46 @@
 //! * [`numbers`]: preserves long numbers in messages; `size`: their size limit
 //! * [`import`]: imports a server's tools as actions
 
+mod client;
 pub mod connection;
 pub mod digest;
 mod endpoint;
+mod exchange;
 mod http_client;
 pub mod import;
 pub mod native;
 pub mod numbers;
 mod outcome;
+mod routing;
+mod sessions;
 mod size;
+mod subscriptions;
+mod tasks;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    fmt::Display,
-    sync::Arc,
+    sync::{Arc, atomic::AtomicBool},
     time::Duration,
 };
 
 use contracts::{ids::ActionName, step_error::StepError};
-use rmcp::model::{MetaObject, RequestMetaObject};
-use serde_json::Value;
 use tokio::{
-    sync::{Mutex, MutexGuard},
-    time::{Instant, sleep, timeout_at},
+    sync::{Mutex, MutexGuard, mpsc},
+    time::{Instant, sleep, timeout, timeout_at},
 };
 use worker::{Call, Failure, Progress, Reply, Response, Unavailable};
 
 use self::{
-    connection::{McpConnection, OpenError},
+    connection::{ListedTool, McpConnection, OpenError},
     endpoint::Endpoint,
+    exchange::Exchange,
+    routing::Listener,
+    sessions::{Session, SessionPool},
 };
 use crate::{
     BUSY_WAIT,
-    file::{BridgeFileError, McpAction, McpMethod, McpTools},
+    accounts::Account,
+    file::{BridgeFileError, McpAction, McpTools},
     milliseconds,
 };
 
@@ -48,38 +57,36 @@ use crate::{
 const RECONNECT_MIN: Duration = Duration::from_millis(250);
 const RECONNECT_MAX: Duration = Duration::from_secs(15);
 
-/// The `_meta` field that carries the idempotency key, for tools that deduplicate calls.
-const KEY: &str = "idempotencyKey";
-
 /// An MCP server and its actions.
 pub struct Server {
-    endpoint: Arc<Endpoint>,
+    pub(crate) sessions: Arc<SessionPool>,
+    is_personal: bool,
     actions: BTreeMap<ActionName, McpAction>,
-    connection: Arc<Mutex<Option<McpConnection>>>,
-    /// Held during an exclusive call. Waiting calls acquire it in arrival order.
+    /// Held during an exclusive call in any session. Waiting calls acquire it in arrival order.
     exclusive: Arc<Mutex<()>>,
     /// The actions whose tools differed from the signed ones when they were last compared.
     changed: Mutex<BTreeSet<ActionName>>,
 }
 
 impl Server {
-    pub fn new(tools: McpTools) -> Result<Self, BridgeFileError> {
+    pub fn new(tools: McpTools, is_personal: bool) -> Result<Self, BridgeFileError> {
+        let endpoint = Endpoint::new(&tools.server, tools.start_timeout_ms, tools.client)?;
         Ok(Self {
-            endpoint: Arc::new(Endpoint::new(&tools.server, tools.start_timeout_ms)?),
+            sessions: Arc::new(SessionPool::new(endpoint, is_personal)),
+            is_personal,
             actions: tools.actions,
-            connection: Arc::default(),
             exclusive: Arc::default(),
             changed: Mutex::default(),
         })
     }
 
-    /// Returns a server that shares this connection but has the actions of another version of the skill.
+    /// Returns a server that shares these sessions but has the actions of another version of the skill.
     #[must_use]
     pub fn with_actions(&self, actions: BTreeMap<ActionName, McpAction>) -> Self {
         Self {
-            endpoint: Arc::clone(&self.endpoint),
+            sessions: Arc::clone(&self.sessions),
+            is_personal: self.is_personal,
             actions,
-            connection: Arc::clone(&self.connection),
             exclusive: Arc::clone(&self.exclusive),
             changed: Mutex::default(),
         }
@@ -87,9 +94,12 @@ impl Server {
 
     /// Waits for the first successful connection, and warns about tools that have changed.
     pub async fn wait_until_connected(&self) {
+        let Some(session) = self.sessions.initial() else {
+            return;
+        };
         let mut pause = RECONNECT_MIN;
         let connection = loop {
-            if let Ok(connection) = self.connection().await {
+            if let Ok(connection) = session.connection().await {
                 break connection;
             }
             sleep(pause).await;
@@ -105,13 +115,17 @@ impl Server {
 
     /// Compares all tools with the signed ones, and warns about each one that has changed since the last comparison.
     async fn compare_tools(&self, connection: &McpConnection) {
+        if self.is_personal {
+            // One account may lack a tool that others have.
+            return;
+        }
         let mut changed = BTreeSet::new();
         for (action, known) in self.actions.iter().filter(|(_, it)| it.method.is_tool()) {
             // Without a list, nothing new is known. The next call reconnects.
             let Ok(listed) = connection.tool(&known.tool).await else {
                 return;
             };
-            if listed.is_none_or(|listed| !listed.digests.matches(known.digest)) {
+            if !is_signed(listed, known) {
                 changed.insert(action.clone());
             }
         }
@@ -122,39 +136,48 @@ impl Server {
         *known = changed;
     }
 
-    pub async fn close(&self) {
-        if let Some(connection) = self.connection.lock().await.take() {
-            connection.close().await;
-        }
-    }
-
     /// Sends an action's request and reports the outcome within the given time.
-    pub async fn call(&self, call: &Call, within: Duration, progress: &Progress) -> Response {
+    pub async fn call(
+        &self,
+        call: &Call,
+        within: Duration,
+        account: &Account,
+        progress: &Progress,
+    ) -> Response {
         let Some(mcp_action) = self.action(&call.action) else {
             let message = format!("this bridge has no tool for `{}`", call.action);
             return Reply::Error(Failure::of(StepError::NotServed, message)).into();
         };
         let deadline = Instant::now() + within;
-        let mut response = match self.lock_exclusive(mcp_action, within).await {
-            Ok(_turn) => self.send(mcp_action, call, deadline, progress).await,
-            Err(failure) => Reply::Error(failure).into(),
+        let sending = async {
+            let lease = self
+                .sessions
+                .lease(worker::requester().as_ref(), account)
+                .await?;
+            let _turn = self.lock_exclusive(mcp_action, within).await?;
+            let mut response = self
+                .send(&lease.session, mcp_action, call, deadline, progress)
+                .await?;
+            if let Reply::Error(failure) = &mut response.reply {
+                failure.message = lease.session.endpoint.redact(&failure.message);
+            }
+            Ok(response)
         };
-        if let Reply::Error(failure) = &mut response.reply {
-            failure.message = self.endpoint.redact(&failure.message);
+        let mut response = sending.await.unwrap_or_else(|it| Reply::Error(it).into());
+        if let Reply::Error(failure) = &response.reply
+            && failure.retryable
+        {
             let wait = match StepError::parse(&failure.code) {
                 Some(StepError::ToolUnreachable | StepError::CredentialsUnavailable) => {
-                    Some(self.endpoint.start_timeout)
+                    self.sessions.endpoint.start_timeout
                 }
-                Some(error) if error.is_queueing() => Some(BUSY_WAIT),
-                Some(_) | None => None,
+                Some(error) if error.is_queueing() => BUSY_WAIT,
+                Some(_) | None => return response,
             };
-            response.unavailable = match wait {
-                Some(wait) if failure.retryable => Some(Unavailable {
-                    retry_after_ms: None,
-                    wait_ms: Some(milliseconds(wait)),
-                }),
-                Some(_) | None => None,
-            };
+            response.unavailable = Some(Unavailable {
+                retry_after_ms: None,
+                wait_ms: Some(milliseconds(wait)),
+            });
         }
         response
     }
@@ -187,118 +210,90 @@ impl Server {
 
     async fn send(
         &self,
+        session: &Session,
         mcp_action: &McpAction,
         call: &Call,
         deadline: Instant,
         progress: &Progress,
-    ) -> Response {
+    ) -> Result<Response, Failure> {
+        let endpoint = &session.endpoint;
         let mut may_resend = true;
         loop {
-            let (connection, has_output_schema) = match self.prepare(mcp_action, deadline).await {
-                Ok(prepared) => prepared,
-                Err(failure) => return Reply::Error(failure).into(),
-            };
-            let secrets = self.endpoint.secrets();
-            let arguments = call.inputs.as_object().cloned().unwrap_or_default();
-            let result = if mcp_action.method == McpMethod::CallTool {
-                let report = |done, total, message: Option<String>| {
-                    let message = message.map(|message| secrets.mask(&message));
-                    progress.report(call, done, total, message)
+            let within = endpoint.start_timeout.min(deadline - Instant::now());
+            let prepared = timeout(within, self.prepare(session, mcp_action)).await;
+            let message = "cannot reach the MCP server: it did not respond in time";
+            let (connection, tool) =
+                match prepared.map_err(|_| Failure::of(StepError::ToolUnreachable, message))? {
+                    Ok(prepared) => prepared,
+                    Err(error) => return Ok(outcome::not_connected(error)),
                 };
-                let called =
-                    connection.call_tool(&mcp_action.tool, arguments, meta(call), deadline, report);
-                called.await
-            } else {
-                connection
-                    .read(mcp_action.method, &mcp_action.tool, arguments, deadline)
-                    .await
+            if mcp_action.method.is_tool() && !is_signed(tool, mcp_action) {
+                return Err(tool_changed_failure(&mcp_action.tool, tool.is_some()));
+            }
+            crate::check_start_window()?;
+            let (messages, received) = mpsc::channel(exchange::MESSAGES_MAX);
+            let exchange = Exchange {
+                connection: &connection,
+                endpoint,
+                call,
+                progress,
+                deadline,
+                listener: Listener {
+                    messages,
+                    owns_session: self.sessions.is_separate,
+                },
+                has_task: AtomicBool::new(false),
             };
-            if may_resend && result.as_ref().is_err_and(http_client::was_not_handled) {
+            let result = exchange
+                .run(
+                    mcp_action,
+                    tool.is_some_and(|it| it.requires_task),
+                    received,
+                )
+                .await;
+            let has_task = exchange.has_task.into_inner();
+            if may_resend && !has_task && result.as_ref().is_err_and(http_client::was_not_handled) {
                 may_resend = false;
                 connection.invalidate();
                 continue;
             }
-            return outcome::classify_result(result, mcp_action, has_output_schema, secrets);
+            let has_output_schema = tool.is_some_and(|it| it.has_output_schema);
+            let response =
+                outcome::classify_result(result, mcp_action, has_output_schema, endpoint);
+            return Ok(if has_task {
+                outcome::after_task(response)
+            } else {
+                response
+            });
         }
     }
 
-    /// Connects and checks that the tool matches the signed one. Also returns whether it has an output schema.
+    /// Connects, and returns the action's tool as the server currently lists it.
     async fn prepare(
         &self,
+        session: &Session,
         mcp_action: &McpAction,
-        deadline: Instant,
-    ) -> Result<(McpConnection, bool), Failure> {
-        let unreachable = |cause: &dyn Display| {
-            Failure::of(
-                StepError::ToolUnreachable,
-                format!("cannot reach the MCP server: {cause}"),
-            )
-        };
-        let prepared = async {
-            let connection = self.connection().await.map_err(|error| match error {
-                OpenError::Credentials(failure) => failure,
-                OpenError::Start { .. }
-                | OpenError::Handshake(_)
-                | OpenError::List(..)
-                | OpenError::Timeout(_) => unreachable(&error),
-            })?;
-            if !mcp_action.method.is_tool() {
-                return Ok((connection, false));
-            }
-            let listed = connection.tool(&mcp_action.tool).await;
-            let is_signed =
-                matches!(&listed, Ok(Some(tool)) if tool.digests.matches(mcp_action.digest));
-            if listed.is_ok() && (!is_signed || !self.changed.lock().await.is_empty()) {
-                self.compare_tools(&connection).await;
-            }
-            match listed {
-                Ok(Some(tool)) if is_signed => Ok((connection, tool.has_output_schema)),
-                Ok(found) => Err(tool_changed_failure(&mcp_action.tool, found.is_some())),
-                Err(error) => {
-                    connection.invalidate();
-                    Err(unreachable(&format!("failed to list its tools: {error}")))
-                }
-            }
-        };
-        let deadline = deadline.min(Instant::now() + self.endpoint.start_timeout);
-        let prepared = timeout_at(deadline, prepared).await;
-        let prepared = prepared.map_err(|_| unreachable(&"it did not respond in time"))??;
-        crate::check_start_window()?;
-        Ok(prepared)
-    }
-
-    /// Returns the connection. Reopens it if it was lost or if the child process's secrets have changed.
-    async fn connection(&self) -> Result<McpConnection, OpenError> {
-        let mut current = self.connection.lock().await;
-        if let Some(connection) = current
-            .as_ref()
-            .filter(|connection| connection.is_usable(&self.endpoint))
-        {
-            return Ok(connection.clone());
+    ) -> Result<(McpConnection, Option<ListedTool>), OpenError> {
+        let connection = session.connection().await?;
+        if !mcp_action.method.is_tool() {
+            return Ok((connection, None));
         }
-        if let Some(lost) = current.take() {
-            lost.close().await;
+        let tool = connection.tool(&mcp_action.tool).await.map_err(|error| {
+            let error = OpenError::of_list("tools", &error, &session.endpoint);
+            if !matches!(error, OpenError::RateLimited(_)) {
+                connection.invalidate();
+            }
+            error
+        })?;
+        if !is_signed(tool, mcp_action) || !self.changed.lock().await.is_empty() {
+            self.compare_tools(&connection).await;
         }
-        let connection = McpConnection::open(&self.endpoint)
-            .await
-            .inspect_err(|error| {
-                tracing::warn!(server = %self.endpoint, %error, "cannot reach the MCP server");
-            })?;
-        Ok(current.insert(connection).clone())
+        Ok((connection, tool))
     }
 }
 
-fn meta(call: &Call) -> RequestMetaObject {
-    let mut meta = MetaObject::new();
-    meta.0
-        .insert(KEY.to_owned(), Value::from(call.idempotency_key.as_str()));
-    if let Some(traceparent) = &call.traceparent {
-        meta.set_traceparent(traceparent);
-    }
-    if let Some(tracestate) = &call.tracestate {
-        meta.set_tracestate(tracestate);
-    }
-    RequestMetaObject(meta)
+fn is_signed(tool: Option<ListedTool>, action: &McpAction) -> bool {
+    tool.is_some_and(|it| it.digests.matches(action.digest))
 }
 
 fn tool_changed_failure(tool: &str, is_listed: bool) -> Failure {

@@ -7,11 +7,12 @@ use std::{
 };
 
 use contracts::{
+    connection::{self, BridgeCommand, BridgeReply, BridgeRequest},
     ids::{SkillKey, SkillVersion},
     step_error::StepError,
     subject::changed_tool_token,
 };
-use futures::future::try_join_all;
+use futures::future::{join_all, try_join_all};
 use tokio::sync::Mutex;
 use tokio_util::sync::CancellationToken;
 use worker::{
@@ -19,8 +20,10 @@ use worker::{
 };
 
 use crate::{
+    accounts::Accounts,
     file::{BridgeFile, BridgeFileError, BridgedSkill, McpServer, McpTools, Tools},
     http, mcp,
+    store::Store,
 };
 
 /// The time reserved for a reply to reach the executor before it times out.
@@ -36,8 +39,24 @@ pub struct Bridge {
     skills: BTreeMap<String, ServedSkills>,
 }
 
-/// The skills behind one entry point.
-type ServedSkills = BTreeMap<(SkillKey, SkillVersion), Arc<Tool>>;
+/// The skills behind one entry point, in the order of their files.
+type ServedSkills = Vec<ServedSkill>;
+
+struct ServedSkill {
+    key: SkillKey,
+    version: SkillVersion,
+    tool: Tool,
+    accounts: Accounts,
+}
+
+impl ServedSkill {
+    const fn server(&self) -> Option<&mcp::Server> {
+        match &self.tool {
+            Tool::Mcp(server) => Some(server),
+            Tool::Http(_) => None,
+        }
+    }
+}
 
 enum Tool {
     Mcp(mcp::Server),
@@ -48,30 +67,50 @@ impl Bridge {
     pub fn new(files: impl IntoIterator<Item = BridgeFile>) -> Result<Self, BridgeFileError> {
         let mut skills: BTreeMap<String, ServedSkills> = BTreeMap::new();
         let mut servers = Vec::new();
+        let store = Store::from_environment();
         for skill in files.into_iter().flat_map(|file| file.skills) {
             let BridgedSkill {
                 key,
                 version,
                 entry_point,
-                tools,
+                mut tools,
             } = skill;
+            tools.remove_shared_credential();
+            let accounts = Accounts::new(&key, &tools, &store)?;
             let tool = match tools {
-                Tools::Mcp(tools) => Tool::Mcp(shared_server(&mut servers, &key, tools)?),
+                Tools::Mcp(tools) => Tool::Mcp(shared_server(
+                    &mut servers,
+                    &key,
+                    tools,
+                    accounts.is_personal(),
+                )?),
                 Tools::Http(api) => Tool::Http(http::Api::new(api)?),
             };
             let served = skills.entry(entry_point).or_default();
-            let id = (key.clone(), version.clone());
-            if served.insert(id, Arc::new(tool)).is_some() {
+            if served
+                .iter()
+                .any(|it| it.key == key && it.version == version)
+            {
                 return Err(BridgeFileError::DuplicateSkill(key, version));
             }
+            served.push(ServedSkill {
+                key,
+                version,
+                tool,
+                accounts,
+            });
         }
         Ok(Self { skills })
     }
 
     /// Returns the skills and their versions, ordered by entry point.
     pub fn served_skills(&self) -> impl Iterator<Item = String> {
-        let skills = self.skills.values().flat_map(BTreeMap::keys);
-        skills.map(|(key, version)| format!("{key}@{version}"))
+        self.skills.values().flat_map(|skills| {
+            skills
+                .iter()
+                .map(|it| format!("{}@{}", it.key, it.version))
+                .collect::<BTreeSet<_>>()
+        })
     }
 
     /// Serves calls until `stop` is cancelled, and then finishes the calls already received.
@@ -81,53 +120,115 @@ impl Bridge {
         workspace: &str,
         stop: &CancellationToken,
     ) -> Result<(), ServeError> {
-        let tools: Vec<Arc<Tool>> = self
-            .skills
-            .values()
-            .flat_map(BTreeMap::values)
-            .cloned()
-            .collect();
-        let served = self
+        let skills: Vec<_> = self
             .skills
             .into_iter()
-            .map(|(entry_point, served)| async move {
-                // Connect before subscribing. Steps fail if their tool is unreachable, but wait if there is no
-                // worker.
-                for tool in served.values() {
-                    if let Tool::Mcp(server) = tool.as_ref() {
-                        tokio::select! {
-                            () = server.wait_until_connected() => {}
-                            () = stop.cancelled() => return Ok(()),
-                        }
-                    }
-                }
-                let served = Arc::new(served);
-                let progress = worker.progress(workspace, &entry_point);
-                let markers = Arc::new(Mutex::new(worker.markers(workspace, &entry_point)));
-                report_changed_tools(&served, &markers).await;
-                let handler = move |request| {
-                    let served = Arc::clone(&served);
-                    let markers = Arc::clone(&markers);
-                    let call = handle_call(Arc::clone(&served), request, progress.clone());
-                    async move {
-                        let response = call.await;
-                        report_changed_tools(&served, &markers).await;
-                        response
-                    }
-                };
-                let stopped = stop.cancelled();
-                worker
-                    .serve_responses(workspace, &entry_point, handler, stopped)
-                    .await
-            });
-        let result = try_join_all(served).await;
-        for tool in tools {
-            if let Tool::Mcp(server) = tool.as_ref() {
-                server.close().await;
+            .map(|(name, it)| (name, Arc::new(it)))
+            .collect();
+        let mut serving = Vec::new();
+        let mut evicting = Vec::new();
+        let mut closing = Vec::new();
+        for (entry_point, served) in &skills {
+            serving.push(serve_entry_point(
+                worker,
+                workspace,
+                entry_point,
+                served,
+                stop,
+            ));
+            for server in served.iter().filter_map(ServedSkill::server) {
+                evicting.push(server.sessions.evict_idle());
+                closing.push(server.sessions.close_all());
             }
         }
+        let has_sessions = !evicting.is_empty();
+        let result = tokio::select! {
+            result = try_join_all(serving) => result,
+            _ = join_all(evicting), if has_sessions => unreachable!("eviction never ends"),
+        };
+        join_all(closing).await;
         result.map(|_| ())
     }
+}
+
+async fn serve_entry_point(
+    worker: &Worker,
+    workspace: &str,
+    entry_point: &str,
+    served: &Arc<ServedSkills>,
+    stop: &CancellationToken,
+) -> Result<(), ServeError> {
+    let respond = |body| async move {
+        let reply = handle_account_request(served, Vec::from(body)).await;
+        serde_json::json!(reply).to_string().into()
+    };
+    let requests = worker.serve_requests(
+        workspace,
+        entry_point,
+        connection::SUBJECT_TOKEN,
+        respond,
+        stop.cancelled(),
+    );
+    let calls = serve_calls(worker, workspace, entry_point, Arc::clone(served), stop);
+    tokio::try_join!(requests, calls).map(|_| ())
+}
+
+async fn serve_calls(
+    worker: &Worker,
+    workspace: &str,
+    entry_point: &str,
+    served: Arc<ServedSkills>,
+    stop: &CancellationToken,
+) -> Result<(), ServeError> {
+    // Connect before subscribing. Steps fail if their tool is unreachable, but wait if there is no worker.
+    for skill in served.iter() {
+        if let Some(server) = skill.server()
+            && stop
+                .run_until_cancelled(server.wait_until_connected())
+                .await
+                .is_none()
+        {
+            return Ok(());
+        }
+    }
+    let progress = worker.progress(workspace, entry_point);
+    let markers = Arc::new(Mutex::new(worker.markers(workspace, entry_point)));
+    report_changed_tools(&served, &markers).await;
+    let handler = move |request| {
+        let served = Arc::clone(&served);
+        let markers = Arc::clone(&markers);
+        let call = Box::pin(handle_call(Arc::clone(&served), request, progress.clone()));
+        async move {
+            let response = call.await;
+            report_changed_tools(&served, &markers).await;
+            response
+        }
+    };
+    worker
+        .serve_responses(workspace, entry_point, handler, stop.cancelled())
+        .await
+}
+
+async fn handle_account_request(skills: &ServedSkills, body: Vec<u8>) -> BridgeReply {
+    // Another bridge of the entry point may be newer. A parse error is not reported, because it can quote a credential.
+    let unsupported = |message| BridgeReply::Failed {
+        message,
+        is_transient: true,
+    };
+    let Ok(request) = serde_json::from_slice::<BridgeRequest>(&body) else {
+        return unsupported("the bridge cannot read the request: upgrade it".to_owned());
+    };
+    let Some(skill) = skills.iter().find(|it| it.key == request.skill) else {
+        return unsupported(format!("this bridge does not serve `{}`", request.skill));
+    };
+    if let BridgeCommand::Delete { connection_id } = request.command {
+        for server in skills.iter().filter_map(ServedSkill::server) {
+            // A slow server must not delay the deletion.
+            let sessions = Arc::clone(&server.sessions);
+            tokio::spawn(async move { sessions.close_account(connection_id).await });
+        }
+    }
+    skill.accounts.answer(request).await
 }
 
 /// Returns the server for one version of a skill. Versions with the same server settings share its process and
@@ -136,13 +237,16 @@ fn shared_server(
     servers: &mut Vec<(SkillKey, McpServer, mcp::Server)>,
     key: &SkillKey,
     tools: McpTools,
+    is_personal: bool,
 ) -> Result<mcp::Server, BridgeFileError> {
     let mut known = servers.iter();
-    if let Some((.., server)) = known.find(|it| it.0 == *key && it.1 == tools.server) {
+    if let Some((.., server)) = known.find(|it| {
+        it.0 == *key && it.1 == tools.server && it.2.sessions.endpoint.client == tools.client
+    }) {
         return Ok(server.with_actions(tools.actions));
     }
     let description = tools.server.clone();
-    let server = mcp::Server::new(tools)?;
+    let server = mcp::Server::new(tools, is_personal)?;
     servers.push((
         key.clone(),
         description,
@@ -155,12 +259,13 @@ fn shared_server(
 async fn report_changed_tools(skills: &ServedSkills, markers: &Mutex<Markers>) {
     let mut markers = markers.lock().await;
     let mut tokens = BTreeSet::new();
-    for ((key, version), tool) in skills {
-        let Tool::Mcp(server) = tool.as_ref() else {
+    for skill in skills {
+        let Some(server) = skill.server() else {
             continue;
         };
         for action in server.changed_actions().await {
-            let token = |action| changed_tool_token(key.as_str(), version.as_str(), action);
+            let token =
+                |action| changed_tool_token(skill.key.as_str(), skill.version.as_str(), action);
             tokens.extend([token(None), token(Some(action.as_str()))]);
         }
     }
@@ -173,13 +278,9 @@ async fn handle_call(
     progress: Progress,
 ) -> Response {
     let Request { call, reads_only } = request;
-    let matches_call = |(key, version): &&(SkillKey, SkillVersion)| {
-        key.as_str() == call.skill && version.as_str() == call.version
-    };
-    let Some(tool) = by_version
-        .keys()
-        .find(matches_call)
-        .and_then(|id| by_version.get(id))
+    let Some(skill) = by_version
+        .iter()
+        .find(|it| it.key.as_str() == call.skill && it.version.as_str() == call.version)
     else {
         let message = format!(
             "this bridge does not serve `{}@{}`: restart it with a bridge file that has this version",
@@ -191,16 +292,32 @@ async fn handle_call(
         };
         return Response::unavailable(Failure::of(StepError::NotServed, message), wait);
     };
+    let account = match skill.accounts.resolve(worker::requester().as_ref()).await {
+        Ok(account) => account,
+        Err(failure)
+            if failure.retryable && failure.code == StepError::CredentialsUnavailable.as_str() =>
+        {
+            let wait = Unavailable {
+                retry_after_ms: None,
+                wait_ms: None,
+            };
+            return Response::unavailable(failure, wait);
+        }
+        Err(failure) => return Reply::Error(failure).into(),
+    };
     let within = call
         .time_left()
         .unwrap_or_default()
         .saturating_sub(REPLY_MARGIN);
-    let (mut response, is_read) = match tool.as_ref() {
+    let (mut response, is_read) = match &skill.tool {
         Tool::Mcp(server) => (
-            server.call(&call, within, &progress).await,
+            server.call(&call, within, &account, &progress).await,
             server.is_read(&call.action),
         ),
-        Tool::Http(api) => (api.call(&call, within).await, api.is_read(&call.action)),
+        Tool::Http(api) => (
+            api.call(&call, within, &account).await,
+            api.is_read(&call.action),
+        ),
     };
     if let Reply::Error(failure) = &mut response.reply {
         // A failed read has no effect, so its outcome is never unknown. `reads_only` comes from the reviewed

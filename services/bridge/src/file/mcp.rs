@@ -1,12 +1,12 @@
 //! The section of a bridge file that describes an MCP server.
 
-use std::{collections::BTreeMap, path::PathBuf};
+use std::{collections::BTreeMap, num::NonZeroUsize, path::PathBuf};
 
 use contracts::{canonical::Digest, ids::ActionName};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{Remote, Setting, is_false};
+use super::{Personal, Remote, Setting, is_false};
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
@@ -15,7 +15,66 @@ pub struct McpTools {
     /// How long the server may take to start and list its tools. Default: 30 seconds.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub start_timeout_ms: Option<u64>,
+    #[serde(default, skip_serializing_if = "McpClient::is_default")]
+    pub client: McpClient,
     pub actions: BTreeMap<ActionName, McpAction>,
+}
+
+/// How the bridge acts as the server's client.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, rename_all = "camelCase", deny_unknown_fields)]
+#[expect(
+    clippy::struct_excessive_bools,
+    reason = "the settings are independent"
+)]
+pub struct McpClient {
+    pub sessions: Sessions,
+    /// The maximum number of separate sessions. Default: 16 processes, or 256 sessions with a remote server.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub sessions_max: Option<NonZeroUsize>,
+    /// How long a separate session stays open without a call. Default: 30 minutes.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub idle_timeout_ms: Option<u64>,
+    /// Whether requests identify their requester in `_meta`.
+    #[serde(skip_serializing_if = "is_false")]
+    pub identify_caller: bool,
+    /// Whether the server may send questions to the requester's user.
+    #[serde(skip_serializing_if = "is_false")]
+    pub elicitation: bool,
+    /// Whether the server may send prompts to the requester's model.
+    #[serde(skip_serializing_if = "is_false")]
+    pub sampling: bool,
+    /// Whether the bridge declares support for MCP Apps, without which some servers omit their user interfaces.
+    #[serde(skip_serializing_if = "is_false")]
+    pub apps: bool,
+}
+
+/// Which calls use the same session or process.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub enum Sessions {
+    /// All calls, unless the server is used with personal accounts.
+    #[default]
+    Shared,
+    /// The calls of one user or agent.
+    Separate,
+}
+
+impl McpClient {
+    /// Returns the settings for a server that has no bridge file yet.
+    pub fn for_new_import() -> Self {
+        Self {
+            sessions: Sessions::Separate,
+            identify_caller: true,
+            elicitation: true,
+            apps: true,
+            ..Self::default()
+        }
+    }
+
+    fn is_default(&self) -> bool {
+        *self == Self::default()
+    }
 }
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
@@ -25,7 +84,7 @@ pub struct McpTools {
     reason = "a bridge holds one value per skill"
 )]
 pub enum McpServer {
-    /// A remote server that uses the Streamable HTTP transport.
+    /// A remote server that uses the Streamable HTTP transport, or the older HTTP+SSE transport.
     Http(Remote),
     /// A server that the bridge starts as a child process and connects to over standard input and output.
     Process(Process),
@@ -43,6 +102,9 @@ pub struct Process {
     pub directory: Option<PathBuf>,
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub environment: BTreeMap<String, Setting>,
+    /// The variable that receives each user's own API key.
+    #[serde(default, skip_serializing_if = "Personal::is_off")]
+    pub personal: Personal,
 }
 
 /// The request that an action sends.
@@ -86,6 +148,10 @@ pub enum McpMethod {
     ListResources,
     #[serde(rename = "resources/read")]
     ReadResource,
+    #[serde(rename = "resources/subscribe")]
+    Subscribe,
+    #[serde(rename = "completion/complete")]
+    Complete,
 }
 
 impl McpMethod {

@@ -2,7 +2,6 @@
 
 use std::{
     collections::BTreeMap,
-    pin::pin,
     sync::{
         Arc,
         atomic::{AtomicBool, Ordering},
@@ -12,36 +11,34 @@ use std::{
 
 use contracts::step_error::StepError;
 use rmcp::{
-    ClientHandler, ClientLifecycleMode, ClientServiceExt as _, Peer, RoleClient, ServiceError,
-    model::{
-        CallToolRequest, CallToolRequestParams, ClientCapabilities, ClientConfig, ClientRequest,
-        GetPromptRequest, GetPromptRequestParams, Implementation, JsonObject, ListResourcesResult,
-        ProgressNotificationParam, ProtocolVersion, ReadResourceRequest, ReadResourceRequestParams,
-        RequestMetaObject, ServerResult, Tool,
-    },
-    service::{
-        ClientCacheConfig, ClientInitializeError, NotificationContext, PeerRequestOptions,
-        RequestHandle, RunningService,
-    },
+    ClientLifecycleMode, ClientServiceExt as _, Peer, RoleClient, ServiceError,
+    model::{ProtocolVersion, Tool},
+    service::{ClientCacheConfig, ClientInitializeError, RunningService},
     transport::{
-        StreamableHttpClientTransport, streamable_http_client::StreamableHttpClientTransportConfig,
+        StreamableHttpClientTransport, Transport,
+        streamable_http_client::StreamableHttpClientTransportConfig,
     },
 };
-use serde_json::Value;
+use serde_json::json;
 use tokio::{
-    sync::{Mutex, broadcast},
-    time::{Instant, timeout, timeout_at},
+    sync::Mutex,
+    time::{Instant, timeout},
 };
 use worker::Failure;
 
 use super::{
+    client::Client,
     digest::ToolDigests,
     endpoint::{self, Endpoint, Environment, Kind},
-    http_client::{self, HttpClient},
+    exchange::request,
+    http_client::{self, HttpClient, sse::SseTransport},
     outcome,
+    routing::Routed,
     size::MESSAGE_BYTES_MAX,
+    subscriptions::Subscriptions,
+    tasks,
 };
-use crate::file::McpMethod;
+use crate::{file::McpClient, remote::Connection};
 
 /// The timeout for closing a connection gracefully.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(5);
@@ -49,8 +46,10 @@ const CLOSE_TIMEOUT: Duration = Duration::from_secs(5);
 /// How long the tool list is cached before a call refreshes it. Not every server announces changes.
 const TOOL_LIST_TTL: Duration = Duration::from_secs(10);
 
-/// The maximum number of progress notifications queued for forwarding. Older ones are dropped.
-const PROGRESS_QUEUE: usize = 256;
+/// How long to wait for something that a connection can do without: a log level, or a failed child's output.
+const OPTIONAL_TIMEOUT: Duration = Duration::from_secs(2);
+
+type Service = RunningService<RoleClient, Client>;
 
 /// An error that prevents connecting to a server.
 #[derive(Debug, thiserror::Error)]
@@ -64,16 +63,48 @@ pub enum OpenError {
     Credentials(Failure),
     #[error("the MCP handshake failed: {0}")]
     Handshake(String),
+    #[error("the MCP handshake failed: {cause}. The server's last output was:{output}")]
+    Exited { cause: String, output: String },
+    #[error("its rate limit was exceeded: retry after {} s", .0.as_secs())]
+    RateLimited(Duration),
     #[error("failed to list its {0}: {1}")]
     List(&'static str, String),
     #[error("startup timed out after {} s: increase the start timeout if the server needs more time", .0.as_secs_f64())]
     Timeout(Duration),
 }
 
-/// A connection that all calls share.
+impl OpenError {
+    pub(super) fn of_list(kind: &'static str, error: &ServiceError, endpoint: &Endpoint) -> Self {
+        http_client::cause(error)
+            .and_then(|it| Self::of_rejection(it, endpoint))
+            .unwrap_or_else(|| Self::List(kind, endpoint.redact(&error.to_string())))
+    }
+
+    fn of_rejection(error: &http_client::Error, endpoint: &Endpoint) -> Option<Self> {
+        outcome::credentials_failure(error, endpoint)
+            .map(Self::Credentials)
+            .or_else(|| http_client::retry_after(error).map(Self::RateLimited))
+    }
+
+    fn of_handshake(error: &ClientInitializeError, endpoint: &Endpoint) -> Self {
+        let ClientInitializeError::TransportError { error: sent, .. } = error else {
+            return Self::Handshake(endpoint.redact(&error.to_string()));
+        };
+        let cause = sent.error.downcast_ref::<http_client::Error>();
+        match (cause.and_then(|it| Self::of_rejection(it, endpoint)), cause) {
+            (Some(rejection), _) => rejection,
+            (None, Some(http_client::Error::Client(cause))) => {
+                Self::Handshake(endpoint.redact(&crate::remote::reason(cause)))
+            }
+            (None, _) => Self::Handshake(endpoint.redact(&sent.error.to_string())),
+        }
+    }
+}
+
+/// A connection that the calls of one session share.
 #[derive(Clone)]
 pub struct McpConnection {
-    service: Arc<RunningService<RoleClient, Client>>,
+    service: Arc<Service>,
     tool_cache: Arc<Mutex<ToolListCache>>,
     /// The variables that a child process was started with.
     environment: Arc<Environment>,
@@ -85,42 +116,12 @@ pub struct McpConnection {
 pub struct ListedTool {
     pub digests: ToolDigests,
     pub has_output_schema: bool,
+    pub requires_task: bool,
 }
 
 struct ToolListCache {
     tools: BTreeMap<String, ListedTool>,
     fetched_at: Instant,
-}
-
-/// The client side of the protocol. It declares no capabilities, so a server cannot request input from a model or a
-/// user. Such a request would bypass policy.
-struct Client {
-    has_changed: AtomicBool,
-    progress: broadcast::Sender<ProgressNotificationParam>,
-}
-
-impl ClientHandler for Client {
-    fn get_info(&self) -> ClientConfig {
-        let version = env!("CARGO_PKG_VERSION");
-        let name = Implementation::new("control-plane-bridge", version);
-        let mut config = ClientConfig::new(ClientCapabilities::default(), name);
-        // The newest version that uses a handshake. Later versions are selected per request.
-        config.protocol_version = ProtocolVersion::V_2025_11_25;
-        config
-    }
-
-    async fn on_tool_list_changed(&self, _: NotificationContext<RoleClient>) {
-        self.has_changed.store(true, Ordering::Relaxed);
-    }
-
-    async fn on_progress(
-        &self,
-        progress: ProgressNotificationParam,
-        _: NotificationContext<RoleClient>,
-    ) {
-        // Sending fails only if no call is in flight.
-        let _ = self.progress.send(progress);
-    }
 }
 
 impl McpConnection {
@@ -133,36 +134,55 @@ impl McpConnection {
         })?;
         let opened = timeout(endpoint.start_timeout, async {
             let is_lost = Arc::<AtomicBool>::default();
-            let newest = ClientLifecycleMode::Auto {
-                preferred_versions: vec![ProtocolVersion::V_2026_07_28],
-                legacy_version: Some(ProtocolVersion::V_2025_11_25),
+            let handshake = Handshake {
+                endpoint,
+                environment: &environment,
+                is_lost: &is_lost,
             };
-            let connect = |mode| connect(endpoint, &environment, &is_lost, mode);
-            let service = match connect(newest).await {
-                // An older server may respond to the newer discovery request with any error, so fall back to the
-                // `initialize` handshake.
-                Err(OpenError::Handshake(_) | OpenError::Credentials(_)) => {
-                    connect(ClientLifecycleMode::Initialize).await?
-                }
-                opened => opened?,
-            };
+            let service = Box::pin(handshake.negotiate()).await?;
             // A cached tool list would hide a changed tool.
             let no_cache = ClientCacheConfig::disabled();
             service.peer().set_response_cache_config(no_cache).await;
             let tools = list_tools(service.peer()).await;
-            let tools =
-                tools.map_err(|it| OpenError::List("tools", endpoint.redact(&it.to_string())))?;
-            Ok((service, ToolListCache::of(&tools), is_lost))
+            let tools = tools.map_err(|it| OpenError::of_list("tools", &it, endpoint))?;
+            Ok((service, ToolListCache::of(tools), is_lost))
         });
         let opened = opened.await;
         let (service, listed, is_lost) =
             opened.map_err(|_| OpenError::Timeout(endpoint.start_timeout))??;
-        Ok(Self {
+        let connection = Self {
             service: Arc::new(service),
             tool_cache: Arc::new(Mutex::new(listed)),
             environment: Arc::new(environment),
             is_lost,
-        })
+        };
+        if endpoint.client != McpClient::default() {
+            connection.request_logs().await;
+        }
+        Ok(connection)
+    }
+
+    /// Requests all log messages, because each agent selects its own level.
+    async fn request_logs(&self) {
+        let has_logs = self
+            .peer()
+            .peer_info()
+            .is_some_and(|it| json!(it.capabilities).get("logging").is_some());
+        if has_logs && self.has_handshake() {
+            let set_level = request("logging/setLevel", &json!({ "level": "debug" }));
+            let _ = timeout(OPTIONAL_TIMEOUT, self.peer().send_request(set_level)).await;
+        }
+    }
+
+    /// Returns whether the server uses a protocol before 2026-07-28.
+    pub fn has_handshake(&self) -> bool {
+        self.peer()
+            .peer_info()
+            .is_none_or(|it| it.protocol_version < ProtocolVersion::V_2026_07_28)
+    }
+
+    pub(super) fn subscriptions(&self) -> &Subscriptions {
+        &self.service.service().subscriptions
     }
 
     /// Returns whether the connection is open and a child process still has the current secrets. A temporarily
@@ -196,87 +216,9 @@ impl McpConnection {
             listed.tools.clear();
         }
         if listed.tools.is_empty() || listed.fetched_at.elapsed() >= TOOL_LIST_TTL {
-            *listed = ToolListCache::of(&list_tools(self.peer()).await?);
+            *listed = ToolListCache::of(list_tools(self.peer()).await?);
         }
         Ok(listed.tools.get(name).copied())
-    }
-
-    /// Calls a tool, and passes each of its progress notifications to `report`.
-    pub async fn call_tool<F: Future<Output = ()>>(
-        &self,
-        name: &str,
-        arguments: JsonObject,
-        meta: RequestMetaObject,
-        deadline: Instant,
-        report: impl Fn(f64, Option<f64>, Option<String>) -> F,
-    ) -> Result<ServerResult, ServiceError> {
-        let mut params = CallToolRequestParams::new(name.to_owned()).with_arguments(arguments);
-        params.meta = Some(meta);
-        let mut notifications = self.service.service().progress.subscribe();
-        let request = ClientRequest::CallToolRequest(CallToolRequest::new(params));
-        let handle = self.send(request, deadline).await?;
-        let token = handle.progress_token.clone();
-        let mut response = pin!(handle.await_response());
-        let result = loop {
-            tokio::select! {
-                result = &mut response => break result,
-                received = notifications.recv() => {
-                    if let Ok(it) = received && it.progress_token == token {
-                        report(it.progress, it.total, it.message).await;
-                    }
-                }
-            }
-        };
-        // Forward the remaining progress notifications. Other tasks receive them, so the response may have
-        // overtaken the last ones.
-        tokio::task::yield_now().await;
-        while let Ok(it) = notifications.try_recv() {
-            if it.progress_token == token {
-                report(it.progress, it.total, it.message).await;
-            }
-        }
-        result
-    }
-
-    /// Gets a prompt, reads a resource, or lists all resources.
-    pub async fn read(
-        &self,
-        method: McpMethod,
-        name: &str,
-        arguments: JsonObject,
-        deadline: Instant,
-    ) -> Result<ServerResult, ServiceError> {
-        let request = match method {
-            McpMethod::GetPrompt => {
-                let mut params = GetPromptRequestParams::new(name);
-                params.arguments = Some(arguments);
-                ClientRequest::GetPromptRequest(GetPromptRequest::new(params))
-            }
-            McpMethod::ReadResource => {
-                let uri = arguments.get("uri").and_then(Value::as_str);
-                let params = ReadResourceRequestParams::new(uri.unwrap_or_default());
-                ClientRequest::ReadResourceRequest(ReadResourceRequest::new(params))
-            }
-            McpMethod::ListResources => {
-                let timeout = deadline - Instant::now();
-                let listed = timeout_at(deadline, self.peer().list_all_resources()).await;
-                let listed = listed.map_err(|_| ServiceError::Timeout { timeout })??;
-                let listed = ListResourcesResult::with_all_items(listed);
-                return Ok(ServerResult::ListResourcesResult(listed));
-            }
-            McpMethod::CallTool => return Err(ServiceError::UnexpectedResponse),
-        };
-        self.send(request, deadline).await?.await_response().await
-    }
-
-    /// Sends a request. If it times out, the server receives a cancellation.
-    async fn send(
-        &self,
-        request: ClientRequest,
-        deadline: Instant,
-    ) -> Result<RequestHandle<RoleClient>, ServiceError> {
-        let options = PeerRequestOptions::with_timeout(deadline - Instant::now());
-        self.peer().send_request_with_option(request, options).await
     }
 
     /// Closes the connection and stops the child process, if any. If calls are still using the connection, it
@@ -289,10 +231,11 @@ impl McpConnection {
 }
 
 impl ToolListCache {
-    fn of(tools: &[Tool]) -> Self {
-        let tools = tools.iter().filter_map(|tool| {
+    fn of(tools: Vec<Tool>) -> Self {
+        let tools = tools.into_iter().filter_map(|mut tool| {
             let listed = ListedTool {
-                digests: ToolDigests::of(tool)?,
+                requires_task: tasks::take_mark(&mut tool),
+                digests: ToolDigests::of(&tool)?,
                 has_output_schema: tool.output_schema.is_some(),
             };
             Some((tool.name.to_string(), listed))
@@ -315,51 +258,104 @@ pub(super) async fn list_tools(peer: &Peer<RoleClient>) -> Result<Vec<Tool>, Ser
     }
 }
 
-async fn connect(
-    endpoint: &Endpoint,
-    environment: &Environment,
-    is_lost: &Arc<AtomicBool>,
-    lifecycle: ClientLifecycleMode,
-) -> Result<RunningService<RoleClient, Client>, OpenError> {
-    let client = Client {
-        has_changed: AtomicBool::new(false),
-        progress: broadcast::Sender::new(PROGRESS_QUEUE),
-    };
-    let opened = match &endpoint.kind {
-        Kind::Http(connection) => {
-            let mut config =
-                StreamableHttpClientTransportConfig::with_uri(connection.url().as_str());
-            // A new session may have different tools, which must be checked before the call is resent.
-            config.reinit_on_expired_session = false;
-            config.max_json_response_size = MESSAGE_BYTES_MAX;
-            config.max_sse_event_size = MESSAGE_BYTES_MAX;
-            let http = HttpClient {
-                connection: connection.clone(),
-                is_lost: Arc::clone(is_lost),
-            };
-            let transport = StreamableHttpClientTransport::with_client(http, config);
-            client.serve_with_lifecycle(transport, lifecycle).await
-        }
-        Kind::Process(process, secrets) => {
-            let started = endpoint::start(process, environment, secrets);
-            let transport = started.map_err(|source| OpenError::Start {
-                program: endpoint.to_string(),
-                source,
-            })?;
-            client.serve_with_lifecycle(transport, lifecycle).await
-        }
-    };
-    opened.map_err(|error| {
-        let ClientInitializeError::TransportError { error: sent, .. } = &error else {
-            return OpenError::Handshake(endpoint.redact(&error.to_string()));
+/// The attempts to find a protocol and a transport that the server supports.
+struct Handshake<'a> {
+    endpoint: &'a Endpoint,
+    environment: &'a Environment,
+    is_lost: &'a Arc<AtomicBool>,
+}
+
+impl Handshake<'_> {
+    async fn negotiate(&self) -> Result<Service, OpenError> {
+        let newest = ClientLifecycleMode::Auto {
+            preferred_versions: vec![ProtocolVersion::V_2026_07_28],
+            legacy_version: Some(ProtocolVersion::V_2025_11_25),
         };
-        let cause = sent.error.downcast_ref::<http_client::Error>();
-        match (cause.and_then(outcome::credentials_failure), cause) {
-            (Some(failure), _) => OpenError::Credentials(failure),
-            (None, Some(http_client::Error::Client(cause))) => {
-                OpenError::Handshake(endpoint.redact(&crate::remote::reason(cause)))
+        let opened = match self.connect(newest).await {
+            // An older server may respond to the newer discovery request with any error, so fall back to the
+            // `initialize` handshake.
+            Err(OpenError::Handshake(_) | OpenError::Exited { .. } | OpenError::Credentials(_)) => {
+                self.connect(ClientLifecycleMode::Initialize).await
             }
-            (None, _) => OpenError::Handshake(endpoint.redact(&sent.error.to_string())),
+            opened => opened,
+        };
+        // `rmcp` reports these statuses only as text.
+        if let Kind::Http(connection) = &self.endpoint.kind
+            && let Err(OpenError::Handshake(cause)) = &opened
+            && ["HTTP 400", "HTTP 404", "HTTP 405"]
+                .iter()
+                .any(|it| cause.contains(it))
+        {
+            let transport = SseTransport::open(self.http_client(connection))
+                .await
+                .map_err(|error| {
+                    let both =
+                        format!("{cause}; the older HTTP+SSE transport also failed: {error}");
+                    OpenError::of_rejection(&error, self.endpoint)
+                        .unwrap_or_else(|| OpenError::Handshake(self.endpoint.redact(&both)))
+                })?;
+            return self.serve(transport, ClientLifecycleMode::Initialize).await;
         }
-    })
+        opened
+    }
+
+    async fn connect(&self, lifecycle: ClientLifecycleMode) -> Result<Service, OpenError> {
+        match &self.endpoint.kind {
+            Kind::Http(connection) => {
+                let mut config =
+                    StreamableHttpClientTransportConfig::with_uri(connection.url().as_str());
+                // A new session may have different tools, which must be checked before the call is resent.
+                config.reinit_on_expired_session = false;
+                config.max_json_response_size = MESSAGE_BYTES_MAX;
+                config.max_sse_event_size = MESSAGE_BYTES_MAX;
+                let transport = StreamableHttpClientTransport::with_client(
+                    self.http_client(connection),
+                    config,
+                );
+                self.serve(transport, lifecycle).await
+            }
+            Kind::Process(process, secrets) => {
+                let started = endpoint::start(process, self.environment, secrets);
+                let (transport, output) = started.map_err(|source| OpenError::Start {
+                    program: self.endpoint.to_string(),
+                    source,
+                })?;
+                match self.serve(transport, lifecycle).await {
+                    Err(OpenError::Handshake(cause)) => {
+                        match timeout(OPTIONAL_TIMEOUT, output).await {
+                            Ok(Ok(output)) if !output.is_empty() => {
+                                Err(OpenError::Exited { cause, output })
+                            }
+                            Ok(_) | Err(_) => Err(OpenError::Handshake(cause)),
+                        }
+                    }
+                    opened => opened,
+                }
+            }
+        }
+    }
+
+    async fn serve(
+        &self,
+        transport: impl Transport<RoleClient> + 'static,
+        lifecycle: ClientLifecycleMode,
+    ) -> Result<Service, OpenError> {
+        let client = Client {
+            settings: self.endpoint.client,
+            has_changed: AtomicBool::new(false),
+            subscriptions: Subscriptions::default(),
+        };
+        let opened = client
+            .serve_with_lifecycle(Routed::new(transport, self.is_lost), lifecycle)
+            .await;
+        opened.map_err(|error| OpenError::of_handshake(&error, self.endpoint))
+    }
+
+    fn http_client(&self, connection: &Connection) -> HttpClient {
+        HttpClient {
+            connection: connection.clone(),
+            is_lost: Arc::clone(self.is_lost),
+            messages_url: None,
+        }
+    }
 }

@@ -1,17 +1,24 @@
 //! The endpoint of an MCP server: an HTTP URL or a child process.
 
-use std::{collections::BTreeMap, fmt, io, process::Stdio, time::Duration};
+use std::{
+    collections::{BTreeMap, VecDeque},
+    fmt, io,
+    process::Stdio,
+    time::Duration,
+};
 
 use contracts::truncate;
 use rmcp::transport::{TokioChildProcess, child_process::process_wrap::tokio::CommandWrap};
 use tokio::{
     io::{AsyncBufReadExt as _, AsyncRead, BufReader},
     process::Command,
+    task::JoinHandle,
 };
 
 use super::size::MESSAGE_BYTES_MAX;
 use crate::{
-    file::{BridgeFileError, McpServer, Process},
+    accounts::Account,
+    file::{BridgeFileError, McpClient, McpServer, Process},
     remote::{Connection, Secrets},
 };
 
@@ -23,21 +30,31 @@ const INHERITED: [&str; 7] = ["PATH", "HOME", "USER", "LANG", "LC_ALL", "TMPDIR"
 /// The maximum length of a logged line from a child's standard error.
 const LINE_CHARS_MAX: usize = 500;
 
+/// The number of lines from standard error that explain why a child has exited.
+const LAST_LINES_MAX: usize = 20;
+
 pub type Environment = BTreeMap<String, String>;
 
+#[derive(Clone)]
 pub struct Endpoint {
     pub kind: Kind,
+    pub client: McpClient,
     /// The timeout for connecting and listing the tools.
     pub start_timeout: Duration,
 }
 
+#[derive(Clone)]
 pub enum Kind {
     Http(Connection),
     Process(Process, Secrets),
 }
 
 impl Endpoint {
-    pub fn new(server: &McpServer, start_timeout_ms: Option<u64>) -> Result<Self, BridgeFileError> {
+    pub fn new(
+        server: &McpServer,
+        start_timeout_ms: Option<u64>,
+        client: McpClient,
+    ) -> Result<Self, BridgeFileError> {
         let kind = match server {
             McpServer::Http(remote) => Kind::Http(Connection::new(remote)?),
             McpServer::Process(process) if process.command.is_empty() => {
@@ -47,11 +64,22 @@ impl Endpoint {
         };
         let endpoint = Self {
             kind,
+            client,
             start_timeout: start_timeout_ms.map_or(START_TIMEOUT_DEFAULT, Duration::from_millis),
         };
         // Resolve the environment now, so that a missing secret is reported when the bridge starts.
         endpoint.environment()?;
         Ok(endpoint)
+    }
+
+    /// Returns the same endpoint with the credential of an account.
+    pub fn with_account(&self, account: &Account) -> Self {
+        let kind = match account.clone() {
+            Account::Shared => self.kind.clone(),
+            Account::Remote(connection) => Kind::Http(connection),
+            Account::Process(process, secrets) => Kind::Process(process, secrets),
+        };
+        Self { kind, ..*self }
     }
 
     /// Returns the current values of the variables that the bridge file sets for a child process.
@@ -91,6 +119,7 @@ impl fmt::Display for Endpoint {
     }
 }
 
+/// Starts a child process. The task returns its last error output once it has exited.
 #[expect(
     clippy::disallowed_methods,
     reason = "a child process inherits part of this process's environment"
@@ -99,7 +128,7 @@ pub fn start(
     process: &Process,
     environment: &Environment,
     secrets: &Secrets,
-) -> io::Result<TokioChildProcess> {
+) -> io::Result<(TokioChildProcess, JoinHandle<String>)> {
     let words = &process.command;
     let program = words.first().map_or("", String::as_str);
     let mut command = Command::new(program);
@@ -126,20 +155,29 @@ pub fn start(
         .stderr(Stdio::piped())
         .max_line_length(MESSAGE_BYTES_MAX)
         .spawn()?;
-    if let Some(stderr) = stderr {
-        tokio::spawn(log(program.to_owned(), stderr, secrets.clone()));
-    }
-    Ok(transport)
+    let Some(stderr) = stderr else {
+        unreachable!("standard error is piped");
+    };
+    Ok((
+        transport,
+        tokio::spawn(log(program.to_owned(), stderr, secrets.clone())),
+    ))
 }
 
 /// Logs a child's standard error as quoted strings, so that it cannot forge lines in the bridge's log.
-async fn log(program: String, stderr: impl AsyncRead + Unpin, secrets: Secrets) {
+async fn log(program: String, stderr: impl AsyncRead + Unpin, secrets: Secrets) -> String {
+    let mut last = VecDeque::new();
     let mut lines = BufReader::new(stderr).split(b'\n');
     while let Ok(Some(line)) = lines.next_segment().await {
         let line = secrets.mask(&String::from_utf8_lossy(&line));
         let line = truncate::chars(line.trim_end(), LINE_CHARS_MAX);
         if !line.is_empty() {
             tracing::info!(program, said = ?line, "MCP server output");
+            if last.len() == LAST_LINES_MAX {
+                last.pop_front();
+            }
+            last.push_back(format!("\n  {}", line.replace(char::is_control, " ")));
         }
     }
+    last.into_iter().collect()
 }

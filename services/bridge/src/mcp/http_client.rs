@@ -6,6 +6,7 @@
 //! still exists.
 
 mod exact;
+pub mod sse;
 
 use std::{
     collections::HashMap,
@@ -17,12 +18,16 @@ use std::{
     time::Duration,
 };
 
-use futures::stream::BoxStream;
-use reqwest::header::{HeaderName, HeaderValue};
+use futures::{StreamExt as _, TryStreamExt as _, future::ready, stream::BoxStream};
+use reqwest::{
+    StatusCode, Url,
+    header::{HeaderName, HeaderValue},
+};
 use rmcp::{
     ServiceError,
     model::{
-        ClientJsonRpcMessage, ClientRequest, ErrorCode, JsonRpcMessage, PingRequest, RequestId,
+        ClientJsonRpcMessage, ClientRequest, ErrorCode, GetExtensions as _, JsonRpcMessage,
+        PingRequest, RequestId,
     },
     transport::streamable_http_client::{
         SseError, StreamableHttpClient, StreamableHttpError, StreamableHttpPostResponse,
@@ -32,7 +37,10 @@ use rmcp::{
 use sse_stream::Sse;
 use tokio::time::timeout;
 
-use super::size::MESSAGE_BYTES_MAX;
+use super::{
+    routing::{CallMessage, Listener, log_message},
+    size::MESSAGE_BYTES_MAX,
+};
 use crate::remote::{Connection, Credentials, CredentialsError};
 
 const PING_TIMEOUT: Duration = Duration::from_secs(5);
@@ -46,6 +54,8 @@ pub struct HttpClient {
     pub connection: Connection,
     /// Set once the server has lost the session.
     pub is_lost: Arc<AtomicBool>,
+    /// Where messages are posted if the server uses the HTTP+SSE transport.
+    pub messages_url: Option<Url>,
 }
 
 impl HttpClient {
@@ -58,7 +68,8 @@ impl HttpClient {
         let credentials = credentials.map_err(|error| Error::Io(io::Error::other(error)))?;
         let own = credentials.headers.iter();
         headers.extend(own.map(|(name, value)| (name.clone(), value.clone())));
-        let url = credentials.url(self.connection.url()).as_str().into();
+        let url = self.messages_url.as_ref().unwrap_or(self.connection.url());
+        let url = credentials.url(url).as_str().into();
         Ok((credentials, url, headers))
     }
 
@@ -80,7 +91,9 @@ impl HttpClient {
             if let Some((_, posted)) = rejected.take_if(|(old, _)| *old == credentials) {
                 return posted;
             }
-            let posted = if let Some(body) = exact::body(message) {
+            let posted = if self.messages_url.is_some() {
+                exact::post_one_way(&client, &url, message, headers).await
+            } else if let Some(body) = exact::body(message) {
                 exact::post(&client, &url, body, session.map(AsRef::as_ref), headers).await
             } else {
                 let message = message.clone();
@@ -91,7 +104,7 @@ impl HttpClient {
             };
             if let Ok(StreamableHttpPostResponse::Sse(events, session)) = posted {
                 return Ok(StreamableHttpPostResponse::Sse(
-                    exact::tag_events(events),
+                    divert_logs(message, exact::tag_events(events)),
                     session,
                 ));
             }
@@ -198,6 +211,39 @@ impl StreamableHttpClient for HttpClient {
     }
 }
 
+/// Delivers the log messages in a response stream to its call. `rmcp` does not record the stream of a notification.
+fn divert_logs(request: &ClientJsonRpcMessage, events: exact::Events) -> exact::Events {
+    let JsonRpcMessage::Request(sent) = request else {
+        return events;
+    };
+    let Some(listener) = sent.request.extensions().get::<Listener>().cloned() else {
+        return events;
+    };
+    let others = events.try_filter(move |event| {
+        let data = event
+            .data
+            .as_ref()
+            .filter(|it| it.contains("notifications/message"));
+        let Some(log) = data.and_then(|it| log_message(&serde_json::from_str(it).ok()?)) else {
+            return ready(true);
+        };
+        listener.notify(CallMessage::Log(log));
+        ready(false)
+    });
+    others.boxed()
+}
+
+/// Returns the pause that a server has requested with status 429.
+pub fn retry_after(error: &Error) -> Option<Duration> {
+    if let Error::HttpStatus(response) = error
+        && response.status == StatusCode::TOO_MANY_REQUESTS.as_u16()
+    {
+        return Duration::try_from_secs_f64(response.retry_after.as_ref()?.trim().parse().ok()?)
+            .ok();
+    }
+    None
+}
+
 /// Returns the HTTP error that caused a failed request.
 pub fn cause(error: &ServiceError) -> Option<&Error> {
     let ServiceError::TransportSend(sent) = error else {
@@ -217,6 +263,7 @@ pub fn was_not_handled(error: &ServiceError) -> bool {
 
 pub fn is_unauthorized(error: &Error) -> bool {
     matches!(error, Error::AuthRequired(_))
+        || matches!(error, Error::Client(it) if it.status() == Some(StatusCode::UNAUTHORIZED))
         || matches!(error, Error::UnexpectedServerResponse(text) if text.starts_with("HTTP 401"))
 }
 

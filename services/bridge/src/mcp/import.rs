@@ -20,7 +20,7 @@ use super::{
     endpoint::Endpoint,
 };
 use crate::{
-    file::{BridgeFileError, McpAction, McpMethod, McpServer, McpTools, Tools},
+    file::{BridgeFileError, McpAction, McpClient, McpMethod, McpServer, McpTools, Tools},
     proposal::{DiscoveredActions, SkippedTool, action_name, classify, propose_targets, protect},
 };
 
@@ -64,6 +64,8 @@ struct Listing {
     prompts: Vec<Prompt>,
     /// Absent if the server does not support resources.
     resources: Option<(Vec<Resource>, Vec<ResourceTemplate>)>,
+    has_completions: bool,
+    has_subscriptions: bool,
 }
 
 /// Connects to a server and lists what it offers.
@@ -71,7 +73,16 @@ pub async fn discover(
     server: McpServer,
     timeouts: Timeouts,
 ) -> Result<ImportedServer, ImportError> {
-    let endpoint = Endpoint::new(&server, timeouts.start_ms)?;
+    discover_as(server, timeouts, McpClient::for_new_import()).await
+}
+
+/// Like [`discover`], with other client settings. A server may list different tools depending on them.
+pub async fn discover_as(
+    server: McpServer,
+    timeouts: Timeouts,
+    client: McpClient,
+) -> Result<ImportedServer, ImportError> {
+    let endpoint = Endpoint::new(&server, timeouts.start_ms, client)?;
     let connection = McpConnection::open(&endpoint).await?;
     let listing = tokio::time::timeout(endpoint.start_timeout, list(&connection, &endpoint)).await;
     let info = connection.peer().peer_info();
@@ -83,13 +94,19 @@ pub async fn discover(
         requests: BTreeMap::new(),
         skipped: Vec::new(),
     };
-    listing.tools.iter().for_each(|tool| actions.add_tool(tool));
+    for mut tool in listing.tools {
+        super::tasks::take_mark(&mut tool);
+        actions.add_tool(&tool);
+    }
     listing
         .prompts
         .iter()
         .for_each(|prompt| actions.add_prompt(prompt));
     if let Some((resources, templates)) = &listing.resources {
-        actions.add_resources(resources, templates);
+        actions.add_resources(resources, templates, listing.has_subscriptions);
+    }
+    if listing.has_completions {
+        actions.add_completion();
     }
     // A stdio server is designed for one client, but the bridge sends it calls from all agents and plans. Run its
     // writes one at a time.
@@ -107,6 +124,7 @@ pub async fn discover(
             tools: Tools::Mcp(McpTools {
                 server,
                 start_timeout_ms: timeouts.start_ms,
+                client,
                 actions: actions.requests,
             }),
             skipped: actions.skipped,
@@ -126,14 +144,18 @@ async fn list(connection: &McpConnection, endpoint: &Endpoint) -> Result<Listing
         }
     }
     let peer = connection.peer();
-    let failed =
-        |kind| move |it: ServiceError| OpenError::List(kind, endpoint.redact(&it.to_string()));
+    let failed = |kind| move |it: ServiceError| OpenError::of_list(kind, &it, endpoint);
     let capabilities = peer.peer_info().map(|info| info.capabilities.clone());
     let capabilities = capabilities.unwrap_or_default();
     let mut listing = Listing {
         tools: list_tools(peer).await.map_err(failed("tools"))?,
         prompts: Vec::new(),
         resources: None,
+        has_completions: capabilities.completions.is_some(),
+        has_subscriptions: capabilities
+            .resources
+            .as_ref()
+            .is_some_and(|it| it.subscribe == Some(true)),
     };
     if capabilities.prompts.is_some() {
         listing.prompts = optional(peer.list_all_prompts().await).map_err(failed("prompts"))?;
@@ -167,6 +189,9 @@ impl Actions {
         let hints = tool.annotations.as_ref();
         let mut listing = fields(tool);
         listing.retain(|name, _| !["name", "description", "inputSchema"].contains(&name.as_str()));
+        if action_name(&tool.name).is_some_and(|it| it.as_str() != tool.name) {
+            listing.insert("name".to_owned(), json!(tool.name));
+        }
         if let Some(schema) = listing.get_mut("outputSchema") {
             // The schema is stored in the action. This entry only records that the tool declares one.
             *schema = json!({});
@@ -235,7 +260,12 @@ impl Actions {
         );
     }
 
-    fn add_resources(&mut self, resources: &[Resource], templates: &[ResourceTemplate]) {
+    fn add_resources(
+        &mut self,
+        resources: &[Resource],
+        templates: &[ResourceTemplate],
+        has_subscriptions: bool,
+    ) {
         let about = "List the resources of the server.";
         let input = json!({ "type": "object" });
         let definition = self.read_definition(Some(about), input, McpListing::ListResources {});
@@ -275,10 +305,39 @@ impl Actions {
         if is_web {
             definition.targets = propose_targets("read", &definition);
         }
+        // Some frameworks declare the capability for every server.
+        if has_subscriptions && !(resources.is_empty() && templates.is_empty()) {
+            let subscribe = ActionDefinition {
+                description: Some("Subscribe to the updates of a resource.".to_owned()),
+                mcp: Some(McpListing::Subscribe {}),
+                ..definition.clone()
+            };
+            self.add(
+                "resources.subscribe",
+                subscribe,
+                read_action(McpMethod::Subscribe, ""),
+            );
+        }
         self.add(
             "resources.read",
             definition,
             read_action(McpMethod::ReadResource, ""),
+        );
+    }
+
+    fn add_completion(&mut self) {
+        let about = "Suggest values for an argument of a prompt or resource template.";
+        let object = json!({ "type": "object" });
+        let input = json!({
+            "type": "object",
+            "properties": { "ref": object, "argument": object, "context": object },
+            "required": ["ref", "argument"],
+        });
+        let definition = self.read_definition(Some(about), input, McpListing::Complete {});
+        self.add(
+            "completion.complete",
+            definition,
+            read_action(McpMethod::Complete, ""),
         );
     }
 

@@ -27,7 +27,8 @@ pub fn tag(message: Vec<u8>) -> Vec<u8> {
     }
     #[derive(Deserialize)]
     struct Data<'a> {
-        #[serde(borrow, alias = "structuredContent")]
+        // A finished task contains the tool's whole `result`.
+        #[serde(borrow, alias = "structuredContent", alias = "result")]
         arguments: &'a RawValue,
     }
     let tagged = || {
@@ -51,10 +52,11 @@ pub fn tag(message: Vec<u8>) -> Vec<u8> {
 
 /// Prepares a server's message for `rmcp`.
 pub(super) fn read(message: Vec<u8>) -> Vec<u8> {
-    match without_lone_surrogates(&message) {
-        Cow::Owned(repaired) => tag(repaired),
-        Cow::Borrowed(_) => tag(message),
-    }
+    let message = match without_lone_surrogates(&message) {
+        Cow::Owned(repaired) => repaired,
+        Cow::Borrowed(_) => message,
+    };
+    super::tasks::mark_tools(&message).unwrap_or_else(|| tag(message))
 }
 
 /// Replaces each escaped unpaired UTF-16 surrogate with U+FFFD. JavaScript produces one when it truncates a string

@@ -1,5 +1,7 @@
 //! Determines the outcome of an effect from a tool's response or its absence.
 
+use std::time::Duration;
+
 use contracts::step_error::StepError;
 use reqwest::StatusCode;
 use rmcp::{
@@ -7,9 +9,11 @@ use rmcp::{
     model::{ErrorCode, ServerResult},
 };
 use serde_json::{Map, Value, json};
-use worker::{Failure, Reply, Response};
+use worker::{Failure, Reply, Response, Unavailable};
 
 use super::{
+    connection::OpenError,
+    endpoint::{Endpoint, Kind},
     http_client::{self, Error as HttpError},
     native,
     size::MESSAGE_BYTES_MAX,
@@ -24,25 +28,22 @@ pub fn classify_result(
     result: Result<ServerResult, ServiceError>,
     action: &McpAction,
     has_output_schema: bool,
-    secrets: &Secrets,
+    endpoint: &Endpoint,
 ) -> Response {
+    let secrets = endpoint.secrets();
     let mut result = match result {
         Ok(ServerResult::InputRequiredResult(_)) => {
-            let message =
-                "the tool requested input from a user or a model, which no approval covers";
+            let message = "the tool requires input that its requester did not provide, or that its bridge file does not allow";
             return Reply::Error(Failure::of(StepError::ToolAsks, message)).into();
-        }
-        Ok(ServerResult::CreateTaskResult(_)) => {
-            let message = "the tool started a task, which this bridge does not support";
-            let failure = Failure {
-                retryable: false,
-                ..Failure::of(StepError::ToolBrokeOff, message)
-            };
-            return Reply::Error(failure).into();
         }
         Ok(result) => json!(result),
         Err(ServiceError::McpError(error)) => return protocol_error(&error, secrets),
-        Err(error) => return Reply::Error(no_response_failure(&error)).into(),
+        Err(error) => {
+            return match http_client::cause(&error).and_then(http_client::retry_after) {
+                Some(pause) => rate_limited(pause),
+                None => Reply::Error(no_response_failure(&error, endpoint)).into(),
+            };
+        }
     };
     secrets.mask_json(&mut result);
     if let Value::Object(fields) = &mut result {
@@ -53,6 +54,7 @@ pub fn classify_result(
         }
         if let Some(Value::Object(meta)) = fields.get_mut("_meta") {
             meta.shift_remove("io.modelcontextprotocol/serverInfo");
+            meta.shift_remove(super::routing::RELATED_TASK);
         }
     }
     if action.method.is_tool() {
@@ -60,6 +62,51 @@ pub fn classify_result(
     } else {
         within_limit(result).map_or_else(|it| Reply::Error(it).into(), Response::succeeded)
     }
+}
+
+/// Returns the response to a call that was not sent because the server is not ready.
+pub fn not_connected(error: OpenError) -> Response {
+    let cause = match error {
+        OpenError::Credentials(failure) => return Reply::Error(failure).into(),
+        OpenError::RateLimited(pause) => return rate_limited(pause),
+        // The server's output is for operators, who find it in the bridge's log.
+        OpenError::Exited { cause, .. } => OpenError::Handshake(cause),
+        OpenError::Start { .. }
+        | OpenError::Handshake(_)
+        | OpenError::List(..)
+        | OpenError::Timeout(_) => error,
+    };
+    Reply::Error(Failure::of(
+        StepError::ToolUnreachable,
+        format!("cannot reach the MCP server: {cause}"),
+    ))
+    .into()
+}
+
+/// Corrects the response to a call whose task has started. A rejected request then does not prove that nothing happened.
+pub fn after_task(mut response: Response) -> Response {
+    if let Reply::Error(failure) = &mut response.reply
+        && !failure.may_have_been_done
+    {
+        *failure = Failure::of(
+            StepError::ToolBrokeOff,
+            format!("the tool's task has no result: {}", failure.message),
+        );
+        response.unavailable = None;
+    }
+    response
+}
+
+fn rate_limited(pause: Duration) -> Response {
+    let message = format!(
+        "the MCP server's rate limit was exceeded: retry after {} s",
+        pause.as_secs()
+    );
+    let wait = Unavailable {
+        retry_after_ms: Some(crate::milliseconds(pause)),
+        wait_ms: None,
+    };
+    Response::unavailable(Failure::of(StepError::ToolBusy, message), wait)
 }
 
 fn tool_result(mut result: Value, action: &McpAction, has_output_schema: bool) -> Response {
@@ -156,9 +203,9 @@ fn protocol_error(error: &ErrorData, secrets: &Secrets) -> Response {
     clippy::wildcard_enum_match_arm,
     reason = "after any other error, the outcome is unknown"
 )]
-fn no_response_failure(error: &ServiceError) -> Failure {
+fn no_response_failure(error: &ServiceError, endpoint: &Endpoint) -> Failure {
     if let Some(error) = http_client::cause(error) {
-        return credentials_failure(error).unwrap_or_else(|| http_failure(error));
+        return credentials_failure(error, endpoint).unwrap_or_else(|| http_failure(error));
     }
     match error {
         ServiceError::Timeout { .. } => Failure::of(
@@ -179,9 +226,15 @@ fn no_response_failure(error: &ServiceError) -> Failure {
 }
 
 /// Returns the failure for a request whose credentials were unavailable or rejected by the server.
-pub fn credentials_failure(error: &HttpError) -> Option<Failure> {
+pub fn credentials_failure(error: &HttpError, endpoint: &Endpoint) -> Option<Failure> {
     if let Some(missing) = http_client::missing_credentials(error) {
         return Some(missing.failure());
+    }
+    if http_client::is_unauthorized(error)
+        && let Kind::Http(connection) = &endpoint.kind
+        && let Some(failure) = connection.rejection()
+    {
+        return Some(failure);
     }
     let is_forbidden = matches!(error, HttpError::InsufficientScope(_))
         || matches!(error, HttpError::UnexpectedServerResponse(it) if it.starts_with("HTTP 403"));

@@ -31,6 +31,7 @@ impl Faulty {
         let server = McpServer::Process(Process {
             command: command.map(str::to_owned).into(),
             directory: None,
+            personal: bridge::file::Personal::default(),
             environment: std::collections::BTreeMap::new(),
         });
         let offered = import::discover(server, import::Timeouts::default())
@@ -145,4 +146,15 @@ async fn a_tool_error_has_an_unknown_outcome_and_includes_the_message() {
     };
     assert_eq!(failed, expected);
     faulty.still_works(&["fails"]).await;
+}
+
+#[tokio::test]
+async fn an_import_reports_the_last_output_of_a_server_that_exits() {
+    let server = json!({ "process": { "command": ["sh", "-c", "echo NOTES_DIR is not set >&2"] } });
+    let imported = import::discover(
+        serde_json::from_value(server).unwrap(),
+        import::Timeouts::default(),
+    )
+    .await;
+    testkit::assert_contains(&imported.unwrap_err().to_string(), "NOTES_DIR is not set");
 }

@@ -10,7 +10,7 @@ use bridge::{
     mcp::import,
     serving::Bridge,
 };
-use contracts::time::Timestamp;
+use contracts::{canonical::Digest, time::Timestamp};
 use serde_json::{Value, json};
 use testkit::{
     nats::{NatsServer, ServerOptions},
@@ -93,8 +93,55 @@ impl Served {
         self.send(action, json!({}), PATIENCE).await
     }
 
+    /// Calls an action for a requester who accepts questions, and returns the first reply.
+    pub async fn call_as(&self, principal: &str, action: &str) -> Value {
+        let requester =
+            json!({ "principal": principal, "session": Digest::of_parts([principal.as_bytes()]) })
+                .to_string();
+        let headers = [
+            ("Cp-Requester", requester.as_str()),
+            ("Cp-Accepts", "native, questions"),
+        ];
+        let subject = format!("cp.skill.{WORKSPACE}.{ENTRY_POINT}");
+        loop {
+            let body = self.body(action, json!({}), PATIENCE);
+            let reply = self.caller.request(&subject, &headers, body).await.unwrap();
+            let reply: Value = serde_json::from_slice(&reply.payload).unwrap();
+            if !matches!(
+                reply["error"]["code"].as_str(),
+                Some("TOOL_JUST_READY" | "WORKER_BUSY")
+            ) {
+                return reply;
+            }
+        }
+    }
+
+    /// Answers the question in a reply, and returns the next reply.
+    pub async fn answer(&self, reply: &Value, response: Value) -> Value {
+        let id = reply["question"]["id"]
+            .as_str()
+            .unwrap_or_else(|| panic!("{reply}"));
+        let subject = format!("cp.skill.{WORKSPACE}.{ENTRY_POINT}.{id}");
+        let send = |body: Value| {
+            self.caller
+                .request(&subject, &[], body.to_string().into_bytes())
+        };
+        send(json!({ "answer": response })).await.unwrap();
+        serde_json::from_slice(&send(json!({ "resume": {} })).await.unwrap().payload).unwrap()
+    }
+
+    /// Collects progress reports, log messages and resource updates from now on.
+    pub async fn reports(&self) -> tokio::sync::mpsc::UnboundedReceiver<ReceivedMessage> {
+        self.caller.listen("cp.progress.>").await
+    }
+
     /// Sends a call with a unique idempotency key.
     async fn send(&self, action: &str, inputs: Value, within: Duration) -> Reply {
+        let answer = self.ask(self.body(action, inputs, within)).await;
+        Reply::decode(&answer.unwrap().payload).unwrap()
+    }
+
+    fn body(&self, action: &str, inputs: Value, within: Duration) -> Vec<u8> {
         let number = self.calls.fetch_add(1, Ordering::Relaxed);
         let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap();
         let deadline = i64::try_from((now + within).as_millis()).unwrap();
@@ -114,8 +161,7 @@ impl Served {
             tracestate: None,
             token: None,
         };
-        let answer = self.ask(serde_json::to_vec(&call).unwrap()).await;
-        Reply::decode(&answer.unwrap().payload).unwrap()
+        serde_json::to_vec(&call).unwrap()
     }
 
     /// Calls an action that must fail.

@@ -16,7 +16,7 @@ text() {
 tools() {
     type=string
     if [ -e "$calls.changed" ]; then type=number; fi
-    for tool in works hangs dies changes floods asks fails; do
+    for tool in works hangs dies changes floods asks fails pid; do
         printf '%s{"name":"%s","inputSchema":{"type":"object","properties":{"note":{"type":"%s"}}}}' \
             "$comma" "$tool" "$type"
         comma=,
@@ -27,13 +27,14 @@ tools() {
 ask() {
     printf '{"jsonrpc":"2.0","id":"question","method":"%s","params":%s}\n' "$1" "$2"
     IFS= read -r said
-    case $said in *'"decline"'* | *'"error"'*) said=no ;; *) said=yes ;; esac
+    case $said in *'"decline"'* | *'"cancel"'* | *'"error"'*) said=no ;; *) said=yes ;; esac
 }
 
 call() {
     echo "$1" >> "$calls"
     case $1 in
     works) text "done" ;;
+    pid) text "$$" ;;
     hangs) ;;
     dies) exit 1 ;;
     changes)

@@ -20,7 +20,7 @@ pub async fn bridge(world: &World, kind: &str, file: &Path) -> Process {
 }
 
 /// Submits a single-step plan and approves it.
-async fn approved(world: &World, action: &str) -> String {
+pub async fn approved(world: &World, action: &str) -> String {
     let draft =
         json!({ "steps": [{ "id": "only", "uses": format!("faulty/{action}"), "with": {} }] });
     let id = world.submit(&["Call a tool", "--draft", &draft.to_string()]);
@@ -30,7 +30,7 @@ async fn approved(world: &World, action: &str) -> String {
 }
 
 /// Imports and installs the tools of the faulty MCP server, which records its calls in the file `calls`.
-fn import_mcp(world: &World, version: &str) {
+pub fn import_mcp(world: &World, version: &str) {
     let out = world.directory.path().to_str().unwrap();
     let options = ["--install", "--skill-version", version, "--out", out];
     let server = ["sh", SERVER, &world.scratch("calls")];

@@ -1,5 +1,7 @@
 //! Preserves long numbers over HTTP. `rmcp` would round them in requests and JSON responses, so this module sends
-//! tool calls instead.
+//! tool calls instead. It also requests tool lists and tasks, whose responses need the same preparation.
+
+use std::time::Duration;
 
 use contracts::canonical::decimal;
 use futures::{StreamExt as _, TryStreamExt as _, stream::BoxStream};
@@ -8,7 +10,7 @@ use reqwest::{
     header::{ACCEPT, CONTENT_TYPE},
 };
 use rmcp::{
-    model::{ClientJsonRpcMessage, ClientRequest, JsonRpcMessage},
+    model::{ClientJsonRpcMessage, JsonRpcMessage},
     transport::streamable_http_client::{HttpStatusError, SseError, StreamableHttpPostResponse},
 };
 use sse_stream::{Sse, SseStream};
@@ -18,12 +20,12 @@ use crate::mcp::{numbers, size::MESSAGE_BYTES_MAX};
 
 const SESSION_ID: &str = "mcp-session-id";
 
-type Events = BoxStream<'static, Result<Sse, SseError>>;
+pub type Events = BoxStream<'static, Result<Sse, SseError>>;
 
-/// Returns the body of a tool call or of any message with a long number, and `None` for other messages.
+/// Returns the body of a request about tools or tasks, or of any message with a long number, and `None` for other messages.
 pub fn body(message: &ClientJsonRpcMessage) -> Option<String> {
     let json = serde_json::to_string(message).ok()?;
-    let is_call = matches!(message, JsonRpcMessage::Request(it) if matches!(it.request, ClientRequest::CallToolRequest(_)));
+    let is_call = matches!(message, JsonRpcMessage::Request(it) if matches!(it.request.method(), "tools/call" | "tools/list" | "tasks/get" | "tasks/result"));
     (is_call || json.contains(decimal::TAG)).then(|| decimal::untag(&json).into_owned())
 }
 
@@ -54,7 +56,7 @@ pub async fn post(
     ]
     .contains(&status)
     {
-        return Err(failure(status));
+        return Err(failure(status, outbound::retry_after(response.headers())));
     }
     if [StatusCode::ACCEPTED, StatusCode::NO_CONTENT].contains(&status) {
         return Ok(StreamableHttpPostResponse::Accepted);
@@ -78,15 +80,36 @@ pub async fn post(
     let json = chunks.map_ok(Vec::from).try_concat().await?;
     let message = serde_json::from_slice(&numbers::read(json));
     if !status.is_success() && !matches!(message, Ok(JsonRpcMessage::Error(_))) {
-        return Err(failure(status));
+        return Err(failure(status, None));
     }
     Ok(StreamableHttpPostResponse::Json(message?, None))
 }
 
+/// Posts a message of the HTTP+SSE transport, whose response arrives on the session's event stream.
+pub async fn post_one_way(
+    client: &Client,
+    url: &str,
+    message: &ClientJsonRpcMessage,
+    headers: Headers,
+) -> PostResult {
+    let body = decimal::untag_bytes(serde_json::to_vec(message)?);
+    let request = client
+        .post(url)
+        .headers(headers.into_iter().collect())
+        .header(CONTENT_TYPE, "application/json");
+    let response = request.body(body).send().await?;
+    match response.status() {
+        status if status.is_success() => Ok(StreamableHttpPostResponse::Accepted),
+        StatusCode::NOT_FOUND => Err(Error::SessionExpired),
+        status => Err(failure(status, outbound::retry_after(response.headers()))),
+    }
+}
+
 /// Returns the error that `rmcp` reports for a status.
-fn failure(status: StatusCode) -> Error {
+fn failure(status: StatusCode, retry_after: Option<Duration>) -> Error {
     if status == StatusCode::TOO_MANY_REQUESTS || status.is_server_error() {
-        return HttpStatusError::new(status.as_u16(), None).into();
+        let seconds = retry_after.map(|it| it.as_secs_f64().to_string());
+        return HttpStatusError::new(status.as_u16(), seconds).into();
     }
     Error::UnexpectedServerResponse(format!("HTTP {status}").into())
 }

@@ -1,0 +1,267 @@
+//! The sessions or processes of one server: one that all calls share, or one for each requester.
+
+use std::{
+    collections::BTreeMap,
+    num::NonZeroUsize,
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    time::Duration,
+};
+
+use contracts::{
+    canonical::Digest, ids::ConnectionId, requester::Requester, step_error::StepError,
+};
+use futures::future::join_all;
+use tokio::time::{Instant, sleep};
+use worker::Failure;
+
+use super::{
+    connection::{McpConnection, OpenError},
+    endpoint::{Endpoint, Kind},
+};
+use crate::{accounts::Account, file::Sessions};
+
+/// A typical server process uses 50 to 100 MB, and a remote session one or two sockets.
+const PROCESSES_MAX_DEFAULT: usize = 16;
+const REMOTE_SESSIONS_MAX_DEFAULT: usize = 256;
+
+const IDLE_TIMEOUT_DEFAULT: Duration = Duration::from_mins(30);
+
+/// At the limit, a session is replaced only after it has been idle for this long. An agent therefore keeps its state
+/// between consecutive calls, and a process that was slow to start is still there when its call is sent again.
+const REPLACEABLE_AFTER: Duration = Duration::from_mins(1);
+
+/// The shortest interval at which idle sessions are closed.
+const EVICTION_INTERVAL_MIN: Duration = Duration::from_secs(1);
+
+pub struct SessionPool {
+    pub endpoint: Endpoint,
+    pub is_separate: bool,
+    sessions: Mutex<BTreeMap<Owner, Entry>>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Owner {
+    /// The session that was opened at startup, until the first call takes it.
+    Nobody,
+    /// All calls if sessions are shared. Otherwise, those from an earlier release, which does not identify requesters.
+    Everyone,
+    Requester(Digest, Option<ConnectionId>),
+}
+
+struct Entry {
+    session: Arc<Session>,
+    calls: usize,
+    last_used: Instant,
+}
+
+pub struct Session {
+    pub endpoint: Endpoint,
+    connection: tokio::sync::Mutex<Option<McpConnection>>,
+}
+
+/// A call's use of a session, which prevents its eviction.
+pub struct Lease<'a> {
+    pub session: Arc<Session>,
+    pool: &'a SessionPool,
+    owner: Owner,
+}
+
+impl SessionPool {
+    pub fn new(endpoint: Endpoint, is_personal: bool) -> Self {
+        let mut sessions = BTreeMap::new();
+        if !is_personal {
+            sessions.insert(Owner::Nobody, Entry::new(endpoint.clone()));
+        }
+        Self {
+            is_separate: is_personal || endpoint.client.sessions == Sessions::Separate,
+            endpoint,
+            sessions: Mutex::new(sessions),
+        }
+    }
+
+    /// Returns the session to open at startup, if no call has taken it. A personal tool has none.
+    pub fn initial(&self) -> Option<Arc<Session>> {
+        self.lock()
+            .get(&Owner::Nobody)
+            .map(|it| Arc::clone(&it.session))
+    }
+
+    /// Returns the requester's session, and creates it if there is room.
+    pub async fn lease(
+        &self,
+        requester: Option<&Requester>,
+        account: &Account,
+    ) -> Result<Lease<'_>, Failure> {
+        let owner = match requester {
+            Some(it) if self.is_separate => Owner::Requester(it.session, it.connection_id),
+            Some(_) | None => Owner::Everyone,
+        };
+        let mut replaced = None;
+        let lease = {
+            let mut sessions = self.lock();
+            if let Some(initial) = sessions.remove(&Owner::Nobody) {
+                sessions.insert(owner, initial);
+            }
+            if !sessions.contains_key(&owner) && sessions.len() >= self.limit() {
+                let idlest = self.replaceable(&sessions)?;
+                replaced = sessions.remove(&idlest);
+            }
+            let entry = sessions
+                .entry(owner)
+                .or_insert_with(|| Entry::new(self.endpoint.with_account(account)));
+            entry.calls += 1;
+            Lease {
+                session: Arc::clone(&entry.session),
+                pool: self,
+                owner,
+            }
+        };
+        if let Some(replaced) = replaced {
+            tracing::info!(server = %self.endpoint, "closing an idle session to stay within `sessionsMax`");
+            replaced.session.close().await;
+        }
+        Ok(lease)
+    }
+
+    /// Closes separate sessions when they have been idle for too long. Never returns.
+    pub async fn evict_idle(&self) {
+        let timeout = self.idle_timeout();
+        let idle_for = |owner: &Owner, entry: &Entry| match owner {
+            Owner::Requester(..) => entry.idle_for(),
+            Owner::Nobody | Owner::Everyone => None,
+        };
+        loop {
+            let longest = self
+                .lock()
+                .iter()
+                .filter_map(|(owner, it)| idle_for(owner, it))
+                .max();
+            sleep(
+                timeout
+                    .saturating_sub(longest.unwrap_or_default())
+                    .max(EVICTION_INTERVAL_MIN),
+            )
+            .await;
+            self.close_where(|owner, it| idle_for(owner, it) >= Some(timeout))
+                .await;
+        }
+    }
+
+    /// Closes the sessions that use a deleted credential. Their running calls finish first.
+    pub async fn close_account(&self, id: ConnectionId) {
+        self.close_where(|owner, _| matches!(owner, Owner::Requester(_, Some(it)) if *it == id))
+            .await;
+    }
+
+    pub async fn close_all(&self) {
+        self.close_where(|_, _| true).await;
+    }
+
+    async fn close_where(&self, matches: impl Fn(&Owner, &Entry) -> bool) {
+        let removed: Vec<_> = self
+            .lock()
+            .extract_if(.., |owner, it| matches(owner, it))
+            .collect();
+        let mut closing = Vec::new();
+        for (_, entry) in &removed {
+            closing.push(entry.session.close());
+        }
+        join_all(closing).await;
+    }
+
+    fn replaceable(&self, sessions: &BTreeMap<Owner, Entry>) -> Result<Owner, Failure> {
+        let idlest = sessions
+            .iter()
+            .filter_map(|(owner, it)| Some((it.idle_for()?, *owner)))
+            .max();
+        if let Some((idle_for, owner)) = idlest
+            && idle_for >= REPLACEABLE_AFTER.min(self.idle_timeout())
+        {
+            return Ok(owner);
+        }
+        let message = format!(
+            "all sessions with the MCP server are in use: wait, or raise `client.sessionsMax` ({}) in its bridge file",
+            self.limit()
+        );
+        Err(Failure::of(StepError::ToolOccupied, message))
+    }
+
+    fn limit(&self) -> usize {
+        let default = match self.endpoint.kind {
+            Kind::Http(_) => REMOTE_SESSIONS_MAX_DEFAULT,
+            Kind::Process(..) => PROCESSES_MAX_DEFAULT,
+        };
+        self.endpoint
+            .client
+            .sessions_max
+            .map_or(default, NonZeroUsize::get)
+    }
+
+    fn idle_timeout(&self) -> Duration {
+        self.endpoint
+            .client
+            .idle_timeout_ms
+            .map_or(IDLE_TIMEOUT_DEFAULT, Duration::from_millis)
+    }
+
+    fn lock(&self) -> MutexGuard<'_, BTreeMap<Owner, Entry>> {
+        self.sessions.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Entry {
+    fn new(endpoint: Endpoint) -> Self {
+        let session = Session {
+            endpoint,
+            connection: tokio::sync::Mutex::default(),
+        };
+        Self {
+            session: Arc::new(session),
+            calls: 0,
+            last_used: Instant::now(),
+        }
+    }
+
+    fn idle_for(&self) -> Option<Duration> {
+        (self.calls == 0).then(|| self.last_used.elapsed())
+    }
+}
+
+impl Drop for Lease<'_> {
+    fn drop(&mut self) {
+        if let Some(entry) = self.pool.lock().get_mut(&self.owner)
+            && Arc::ptr_eq(&entry.session, &self.session)
+        {
+            entry.calls -= 1;
+            entry.last_used = Instant::now();
+        }
+    }
+}
+
+impl Session {
+    /// Returns the connection. Reopens it if it was lost or if the child process's secrets have changed.
+    pub async fn connection(&self) -> Result<McpConnection, OpenError> {
+        let mut current = self.connection.lock().await;
+        if let Some(connection) = current
+            .as_ref()
+            .filter(|connection| connection.is_usable(&self.endpoint))
+        {
+            return Ok(connection.clone());
+        }
+        if let Some(lost) = current.take() {
+            lost.close().await;
+        }
+        let connection = McpConnection::open(&self.endpoint)
+            .await
+            .inspect_err(|error| {
+                tracing::warn!(server = %self.endpoint, %error, "cannot reach the MCP server");
+            })?;
+        Ok(current.insert(connection).clone())
+    }
+
+    async fn close(&self) {
+        if let Some(connection) = self.connection.lock().await.take() {
+            connection.close().await;
+        }
+    }
+}

@@ -1,0 +1,209 @@
+//! Remote servers that use continuations, tasks, rate limits, subscriptions or the HTTP+SSE transport.
+
+use std::{
+    convert::Infallible,
+    sync::{Arc, Mutex},
+    time::Duration,
+};
+
+use axum::{
+    Json, Router,
+    extract::State,
+    http::StatusCode,
+    response::{IntoResponse, Response, Sse, sse::Event},
+    routing::{get, post},
+};
+use futures::{
+    StreamExt as _,
+    channel::mpsc::{UnboundedSender, unbounded},
+};
+use serde_json::{Value, json};
+use worker::Reply;
+
+use crate::{
+    mock::{listen, mcp_fallback, mcp_result},
+    served::{Served, discover},
+};
+
+async fn attach(routes: Router) -> Served {
+    let url = format!("http://{}/mcp", listen(routes).await);
+    Served::with(discover(json!({ "http": { "url": url, "private": true } })).await).await
+}
+
+fn tool(name: &str) -> Value {
+    json!({ "name": name, "inputSchema": { "type": "object" } })
+}
+
+fn text(text: &str) -> Value {
+    json!({ "content": [{ "type": "text", "text": text }] })
+}
+
+fn task(id: &Value, result_type: &str, status: &str) -> Value {
+    let time = "2030-01-01T00:00:00Z";
+    json!({
+        "resultType": result_type, "taskId": id, "status": status, "createdAt": time, "lastUpdatedAt": time, "ttlMs": null,
+    })
+}
+
+/// A server of protocol 2026-07-28. `book` requests a room and then starts a task, and `lost` forgets its task.
+async fn stateless(Json(request): Json<Value>) -> Response {
+    let params = &request["params"];
+    let result = match request["method"].as_str().unwrap() {
+        "server/discover" => json!({
+            "resultType": "complete", "supportedVersions": ["2026-07-28"], "capabilities": { "tools": {} },
+            "ttlMs": 0, "cacheScope": "private",
+        }),
+        "tools/list" => {
+            json!({ "tools": [tool("book"), tool("lost"), tool("busy"), tool("whoami")] })
+        }
+        "tools/call" => match params["name"].as_str().unwrap() {
+            "busy" => {
+                return (StatusCode::TOO_MANY_REQUESTS, [("retry-after", "7")]).into_response();
+            }
+            "whoami" => text(
+                params["_meta"]["control-plane/caller"]["principal"]
+                    .as_str()
+                    .unwrap(),
+            ),
+            "lost" => task(&json!("lost"), "task", "working"),
+            _ if params["requestState"] == "asked" => task(
+                &params["inputResponses"]["where"]["content"]["room"],
+                "task",
+                "working",
+            ),
+            _ => json!({
+                "resultType": "input_required", "requestState": "asked",
+                "inputRequests": { "where": {
+                    "method": "elicitation/create",
+                    "params": { "message": "Which room?", "requestedSchema": { "type": "object", "properties": {} } },
+                } },
+            }),
+        },
+        "tasks/get" if params["taskId"] != "lost" => {
+            let mut task = task(&params["taskId"], "complete", "completed");
+            task["result"] = text(params["taskId"].as_str().unwrap());
+            task
+        }
+        _ => return mcp_fallback(&request, "stateless"),
+    };
+    mcp_result(&request, &result)
+}
+
+#[tokio::test]
+async fn concurrent_continuations_receive_their_own_answers() {
+    let bridge = attach(Router::new().route("/mcp", post(stateless))).await;
+    let first = bridge.call_as("agent", "book").await;
+    let second = bridge.call_as("agent", "book").await;
+    for (question, room) in [(second, "Oslo"), (first, "Lisbon")] {
+        let result = bridge
+            .answer(
+                &question,
+                json!({ "action": "accept", "content": { "room": room } }),
+            )
+            .await;
+        assert_eq!(result["output"]["text"], room, "{result}");
+    }
+    assert_eq!(
+        bridge.call_as("agent", "whoami").await["output"]["text"],
+        "agent"
+    );
+    bridge.done().await;
+}
+
+#[tokio::test]
+async fn a_rate_limited_call_waits_and_a_lost_task_has_an_unknown_outcome() {
+    let bridge = attach(Router::new().route("/mcp", post(stateless))).await;
+    assert_eq!(
+        bridge.call_as("agent", "busy").await["unavailable"]["retryAfterMs"],
+        7000
+    );
+    assert!(bridge.failure("lost").await.may_have_been_done);
+    bridge.done().await;
+}
+
+/// The event stream of the latest HTTP+SSE session.
+type Stream = Arc<Mutex<Option<UnboundedSender<Event>>>>;
+
+async fn open_stream(State(stream): State<Stream>) -> impl IntoResponse {
+    let (sender, events) = unbounded();
+    sender
+        .unbounded_send(Event::default().event("endpoint").data("/messages"))
+        .unwrap();
+    *stream.lock().unwrap() = Some(sender);
+    Sse::new(events.map(Ok::<_, Infallible>))
+}
+
+async fn receive_message(State(stream): State<Stream>, Json(request): Json<Value>) -> StatusCode {
+    let stream = stream.lock().unwrap().clone().unwrap();
+    let send = |mut message: Value| {
+        message["jsonrpc"] = json!("2.0");
+        stream
+            .unbounded_send(Event::default().data(message.to_string()))
+            .unwrap();
+    };
+    let result = match request["method"].as_str().unwrap() {
+        "initialize" => json!({
+            "protocolVersion": "2025-11-25", "serverInfo": { "name": "older", "version": "1.0.0" },
+            "capabilities": { "tools": {}, "completions": {}, "resources": { "subscribe": true } },
+        }),
+        "tools/list" => {
+            let mut export = tool("export");
+            export["execution"] = json!({ "taskSupport": "required" });
+            json!({ "tools": [export] })
+        }
+        "tools/call" if request["params"]["task"].is_object() => {
+            json!({ "task": { "taskId": "t1" } })
+        }
+        "tasks/result" => {
+            send(
+                json!({ "method": "notifications/message", "params": { "level": "info", "data": "exporting" } }),
+            );
+            text("12 rows")
+        }
+        "resources/list" => json!({ "resources": [{ "uri": "notes://1", "name": "note" }] }),
+        "resources/templates/list" => json!({ "resourceTemplates": [] }),
+        "resources/subscribe" => {
+            for uri in ["notes://2", "notes://1"] {
+                send(
+                    json!({ "method": "notifications/resources/updated", "params": { "uri": uri } }),
+                );
+            }
+            json!({})
+        }
+        "completion/complete" => json!({ "completion": { "values": ["Lisbon"] } }),
+        _ => return StatusCode::ACCEPTED,
+    };
+    send(json!({ "id": request["id"], "result": result }));
+    StatusCode::ACCEPTED
+}
+
+#[tokio::test]
+async fn the_older_transport_carries_tasks_logs_subscriptions_and_completions() {
+    let routes = Router::new()
+        .route("/mcp", get(open_stream))
+        .route("/messages", post(receive_message));
+    let bridge = attach(routes.with_state(Stream::default())).await;
+    let mut reports = bridge.reports().await;
+    let mut next_report =
+        async || serde_json::from_slice::<Value>(&reports.recv().await.unwrap().payload).unwrap();
+    let call = |action, inputs| bridge.call_with(action, inputs, Duration::from_mins(1));
+
+    assert_eq!(
+        call("export", json!({})).await,
+        Reply::Output(json!({ "text": "12 rows" }))
+    );
+    assert_eq!(next_report().await["log"]["data"], "exporting");
+
+    assert_eq!(
+        call("resources.subscribe", json!({ "uri": "notes://1" })).await,
+        Reply::Output(json!({}))
+    );
+    assert_eq!(next_report().await["updatedResource"], "notes://1");
+
+    let inputs = json!({ "ref": { "type": "ref/prompt", "name": "book" }, "argument": { "name": "room", "value": "L" } });
+    assert_eq!(
+        call("completion.complete", inputs).await,
+        Reply::Output(json!({ "completion": { "values": ["Lisbon"] } }))
+    );
+    bridge.done().await;
+}
