@@ -294,7 +294,7 @@ async fn dispatch(command: Command, global: &GlobalArgs) -> Result<ExitCode, Fai
         Command::Status => status::run(global).await?,
         Command::Open => open::run(global).await?,
         Command::Log(args) => log::run(args, global).await?,
-        Command::Approve(args) => execution::vote::approve(args, global).await?,
+        Command::Approve(args) => Box::pin(execution::vote::approve(args, global)).await?,
         Command::Reject(args) => execution::vote::reject(args, global).await?,
         Command::Bench(args) => Box::pin(bench::harness::run(*args, global)).await?,
         Command::Demo(args) => Box::pin(demo::run(args, global)).await?,

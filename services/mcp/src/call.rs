@@ -297,8 +297,8 @@ impl Request {
         }
         let followed = async {
             let stop = self.server_stop.clone().unwrap_or_default();
-            let follower = Follower::new(self, id, policy, started_execution);
-            let followed = stop.run_until_cancelled(Box::pin(follower.run()));
+            let wait = Follower::new(self, id, policy, started_execution).run();
+            let followed = stop.run_until_cancelled(Box::pin(wait));
             followed.await.unwrap_or_else(|| {
                 let message = format!(
                     "the server is shutting down, and execution {id} may still be running. Call \

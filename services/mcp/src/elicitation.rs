@@ -267,7 +267,7 @@ impl Request {
         {
             return Ok(false);
         }
-        let decided = dismissed.run_until_cancelled(self.decision(key.clone()));
+        let decided = dismissed.run_until_cancelled(Box::pin(self.decision(key.clone())));
         if let Ok(Some(position)) =
             timeout_at(self.received + self.wait.max(ANSWER_WAIT), decided).await
         {

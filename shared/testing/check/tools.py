@@ -32,10 +32,10 @@ class Check:
         self.processes = Processes()
         self.env = environment(binaries, root) | {"PYTHONPATH": str(root / "python")}
 
-    def run(self, *command: str) -> str:
+    def run(self, *command: str, within_s: int = WITHIN_S) -> str:
         done = subprocess.run(
             command, cwd=self.root, env=self.env, stdin=subprocess.DEVNULL, capture_output=True, text=True,
-            timeout=WITHIN_S, check=False,
+            timeout=within_s, check=False,
         )  # fmt: skip
         expect(
             done.returncode == 0, f"`{' '.join(command[:5])}` exit code {done.returncode}", done.stdout + done.stderr
@@ -141,10 +141,12 @@ class ApiCheck(Check):
         server = [sys.executable, str(PARTS / "hotel.py")]
         self.command("skill", "import", "mcp", "--install", "--sampling", "--", *server)
         self.bridge("mcp", "hotel")
+        self.command("skill", "import", "mcp", "--install", "--key", "lounge", "--personal=env:CARD", "--", *server)
+        self.bridge("mcp", "lounge")
         log = self.root / "replica.log"
         command = ["controlplane", "mcp", "--listen", "127.0.0.1:0"]
         self.processes.until(self.processes.start(command, log, cwd=self.root, env=self.env), log, "/mcp")
-        self.run(sys.executable, str(PARTS / "guest.py"), log.read_text().split()[-1])
+        self.run(sys.executable, str(PARTS / "guest.py"), log.read_text().split()[-1], within_s=600)
 
 
 class Agent:

@@ -173,7 +173,7 @@ pub async fn run(command: Command, global: &GlobalArgs) -> Result<(), Failure> {
         }
         Command::Explain { execution } => explain::run(execution, global).await,
         Command::List(args) => list::run(*args, global).await,
-        Command::Approve(approve) => vote::approve(approve, global).await,
+        Command::Approve(approve) => Box::pin(vote::approve(approve, global)).await,
         Command::Reject(reject) => vote::reject(reject, global).await,
         Command::Start { execution, mode } => start(global, execution, mode).await,
         Command::Cancel { which: selection, reason } => match selection.single_execution() {

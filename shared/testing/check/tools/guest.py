@@ -146,9 +146,29 @@ async def views() -> None:
         assert (await client.complete(prompt, {"name": "guest", "value": ""})).completion.values == ["welcome"]
 
 
+async def connecting(mode: str) -> None:
+    async def change(operation: str, **fields: str) -> None:
+        await command("--as", "submitter", "ask", f"connection.{operation}", json.dumps({"skill": "lounge", **fields}))
+
+    async def connect(_context: Any, link: Any) -> Any:
+        assert link.url == pending["connectUrl"], link
+        await change("add", key="member-card")
+        return types.ElicitResult(action="accept")
+
+    async with Client(over_http("/mcp/lounge?wait=3600"), mode=mode) as client:
+        result = await client.call_tool("rooms.inspect", {})
+        pending = execution(result)
+        assert pending["connectUrl"] == f"{URL}/accounts?execution={pending['id']}", result
+        assert pending["connectUrl"] in result.content[0].text
+    async with Client(over_http("/mcp/lounge?wait=3600"), mode=mode, elicitation_callback=connect) as client:
+        result = await client.call_tool("wait_for_result", {"executionId": pending["id"]})
+        assert execution(result)["status"] == "completed", result
+    await change("revoke")
+
+
 async def task_request(method: str, **params: Any) -> Any:
     """Sends a request of a client that supports tasks."""
-    capabilities = {"elicitation": {}, "extensions": {"io.modelcontextprotocol/tasks": {}}}
+    capabilities: Any = {"elicitation": {}, "extensions": {"io.modelcontextprotocol/tasks": {}}}
     params["_meta"] = {
         "io.modelcontextprotocol/protocolVersion": "2026-07-28",
         "io.modelcontextprotocol/clientCapabilities": capabilities,
@@ -191,7 +211,7 @@ async def forbidding() -> None:
         await command("policy", "activate", "closed")
         await guest.notified("tools/list_changed")
         assert not [name for name in await names(client) if name.startswith("hotel")]
-        assert not (await client.list_prompts()).prompts
+        assert [prompt.name for prompt in (await client.list_prompts()).prompts] == ["lounge__welcome"]
         assert not (await client.list_resources()).resources
         assert execution(await client.call_tool("hotel__choose", {}))["status"] == "denied"
 
@@ -203,9 +223,10 @@ async def main() -> None:
             async with Client(server, mode=mode, log_level="info", **guest.callbacks()) as client:
                 await questions(client, guest)
                 await notifications(client, guest, mode)
+        await connecting(mode)
     await views()
     await tasks()
     await forbidding()
 
 
-asyncio.run(asyncio.wait_for(main(), 110))
+asyncio.run(asyncio.wait_for(main(), 500))
