@@ -2,6 +2,7 @@
 //!
 //! * `sessions`: separates the state of requesters; [`connection`]: a session's connection, reopened when it is lost
 //! * `exchange`: the messages of one call; `tasks` and `subscriptions`: work that outlasts a request
+//! * `turns`: which calls may run at the same time
 //! * `client`: responds to the server's requests; `routing`: finds the call that a message belongs to
 //! * `endpoint`: starts or connects to a server; `http_client`: handles credentials and lost sessions over HTTP
 //! * [`digest`]: detects a tool that has changed
@@ -25,17 +26,21 @@ mod sessions;
 mod size;
 mod subscriptions;
 mod tasks;
+mod turns;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    sync::{Arc, atomic::AtomicBool},
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
     time::Duration,
 };
 
 use contracts::{ids::ActionName, step_error::StepError};
 use tokio::{
-    sync::{Mutex, MutexGuard, mpsc},
-    time::{Instant, sleep, timeout, timeout_at},
+    sync::{Mutex, mpsc},
+    time::{Instant, sleep, timeout},
 };
 use worker::{Call, Failure, Progress, Reply, Response, Unavailable};
 
@@ -45,6 +50,7 @@ use self::{
     exchange::Exchange,
     routing::Listener,
     sessions::{Session, SessionPool},
+    turns::SessionTurns,
 };
 use crate::{
     BUSY_WAIT,
@@ -142,6 +148,7 @@ impl Server {
         call: &Call,
         within: Duration,
         account: &Account,
+        is_read: bool,
         progress: &Progress,
     ) -> Response {
         let Some(mcp_action) = self.action(&call.action) else {
@@ -154,9 +161,15 @@ impl Server {
                 .sessions
                 .lease(worker::requester().as_ref(), account)
                 .await?;
-            let _turn = self.lock_exclusive(mcp_action, within).await?;
             let mut response = self
-                .send(&lease.session, mcp_action, call, deadline, progress)
+                .send(
+                    &lease.session,
+                    mcp_action,
+                    call,
+                    is_read,
+                    deadline,
+                    progress,
+                )
                 .await?;
             if let Reply::Error(failure) = &mut response.reply {
                 failure.message = lease.session.endpoint.redact(&failure.message);
@@ -191,32 +204,20 @@ impl Server {
         self.actions.get(&name.parse::<ActionName>().ok()?)
     }
 
-    /// Acquires the lock for an exclusive call, leaving at least half of the call's time for the tool.
-    async fn lock_exclusive(
-        &self,
-        mcp_action: &McpAction,
-        within: Duration,
-    ) -> Result<Option<MutexGuard<'_, ()>>, Failure> {
-        if !mcp_action.exclusive {
-            return Ok(None);
-        }
-        let until = worker::start_by().min(Instant::now() + within / 2);
-        let guard = timeout_at(until, self.exclusive.lock()).await;
-        let message = "the MCP server is still running another write";
-        guard
-            .map(Some)
-            .map_err(|_| Failure::of(StepError::ToolOccupied, message))
-    }
-
     async fn send(
         &self,
         session: &Session,
         mcp_action: &McpAction,
         call: &Call,
+        is_read: bool,
         deadline: Instant,
         progress: &Progress,
     ) -> Result<Response, Failure> {
         let endpoint = &session.endpoint;
+        // Leave at least half of the call's time for the tool.
+        let until = worker::start_by().min(deadline - (deadline - Instant::now()) / 2);
+        let exclusive = mcp_action.exclusive.then_some(&*self.exclusive);
+        let turn = session.turns.take(&call.action, exclusive, until).await?;
         let mut may_resend = true;
         loop {
             let within = endpoint.start_timeout.min(deadline - Instant::now());
@@ -233,6 +234,7 @@ impl Server {
             crate::check_start_window()?;
             let (messages, received) = mpsc::channel(exchange::MESSAGES_MAX);
             let exchange = Exchange {
+                turn: &turn,
                 connection: &connection,
                 endpoint,
                 call,
@@ -241,6 +243,7 @@ impl Server {
                 listener: Listener {
                     messages,
                     owns_session: self.sessions.is_separate,
+                    missed_question: Arc::default(),
                 },
                 has_task: AtomicBool::new(false),
             };
@@ -260,6 +263,13 @@ impl Server {
             let has_output_schema = tool.is_some_and(|it| it.has_output_schema);
             let response =
                 outcome::classify_result(result, mcp_action, has_output_schema, endpoint);
+            let missed_question = exchange.listener.missed_question.load(Ordering::Relaxed);
+            if missed_question && !turn.is_alone() && matches!(response.reply, Reply::Error(_)) {
+                session.turns.run_alone(&call.action).await;
+                if is_read {
+                    return Err(SessionTurns::occupied());
+                }
+            }
             return Ok(if has_task {
                 outcome::after_task(response)
             } else {

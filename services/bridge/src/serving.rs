@@ -309,20 +309,22 @@ async fn handle_call(
         .time_left()
         .unwrap_or_default()
         .saturating_sub(REPLY_MARGIN);
-    let (mut response, is_read) = match &skill.tool {
-        Tool::Mcp(server) => (
-            server.call(&call, within, &account, &progress).await,
-            server.is_read(&call.action),
-        ),
-        Tool::Http(api) => (
-            api.call(&call, within, &account).await,
-            api.is_read(&call.action),
-        ),
+    // `reads_only` comes from the reviewed manifest, and overrides the importer's guess.
+    let is_read = reads_only.unwrap_or_else(|| match &skill.tool {
+        Tool::Mcp(server) => server.is_read(&call.action),
+        Tool::Http(api) => api.is_read(&call.action),
+    });
+    let mut response = match &skill.tool {
+        Tool::Mcp(server) => {
+            server
+                .call(&call, within, &account, is_read, &progress)
+                .await
+        }
+        Tool::Http(api) => api.call(&call, within, &account).await,
     };
     if let Reply::Error(failure) = &mut response.reply {
-        // A failed read has no effect, so its outcome is never unknown. `reads_only` comes from the reviewed
-        // manifest and overrides `is_read`, the importer's guess.
-        failure.may_have_been_done &= !reads_only.unwrap_or(is_read);
+        // A failed read has no effect, so its outcome is never unknown.
+        failure.may_have_been_done &= !is_read;
     }
     response
 }

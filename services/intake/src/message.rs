@@ -11,10 +11,7 @@ use contracts::{
     problem::Problem,
     question,
 };
-use domain::execution::{
-    intake,
-    questions::{self, AnswerError},
-};
+use domain::execution::{intake, questions};
 use serde_json::Value;
 
 use crate::{
@@ -93,11 +90,10 @@ pub(crate) async fn answer(call: &Call<'_>, input: AnswerInput) -> Result<Answer
             &catalogue,
             now,
         )?;
-        // The executor enforces this. Checking it here gives the requester the reason.
-        let is_stopped = questions::latest(state)
-            .any(|(step, _)| state.is_skill_stopped(&catalogue, &step.uses));
-        if is_stopped && response.is_some() && !events.is_empty() {
-            return Err(AnswerError::Stopped.into());
+        if let Some(response) = response
+            && !events.is_empty()
+        {
+            questions::check_current(state, response, &catalogue)?;
         }
         Ok(events)
     })

@@ -26,6 +26,7 @@ use super::{
     connection::McpConnection,
     endpoint::Endpoint,
     routing::{CallMessage, Listener, question_kind},
+    turns::Turn,
 };
 use crate::file::{McpAction, McpClient, McpMethod};
 
@@ -40,7 +41,8 @@ const PAGES_MAX: usize = 1000;
 
 pub type ServerResponse = Result<ServerResult, ServiceError>;
 
-pub struct Exchange<'a> {
+pub struct Exchange<'a, 'turn> {
+    pub turn: &'a Turn<'turn>,
     pub connection: &'a McpConnection,
     pub endpoint: &'a Endpoint,
     pub call: &'a Call,
@@ -51,7 +53,7 @@ pub struct Exchange<'a> {
     pub has_task: AtomicBool,
 }
 
-impl Exchange<'_> {
+impl Exchange<'_, '_> {
     /// Sends an action's request, and relays the server's messages until the result arrives.
     pub async fn run(
         &self,
@@ -175,7 +177,10 @@ impl Exchange<'_> {
             return Some(json!({ "roots": [] }));
         }
         let kind = question_kind(method).filter(|it| client::allows(self.endpoint.client, *it))?;
-        let response = self.ask(kind, question.get("params")?.clone()).await;
+        let asking = self.ask(kind, question.get("params")?.clone());
+        let response = timeout_at(self.deadline, self.turn.yield_during(asking))
+            .await
+            .ok()?;
         response.or_else(|| client::cancellation(kind))
     }
 
@@ -208,12 +213,15 @@ impl Exchange<'_> {
                 request,
                 mut answer,
             } => {
-                let response = tokio::select! {
-                    biased;
-                    // The server has withdrawn the question.
-                    () = answer.closed() => return,
-                    response = self.ask(kind, request) => response,
+                let asking = async {
+                    tokio::select! {
+                        biased;
+                        // The server has withdrawn the question.
+                        () = answer.closed() => None,
+                        response = self.ask(kind, request) => response,
+                    }
                 };
+                let response = self.turn.yield_during(Box::pin(asking)).await;
                 let _ = answer.send(response);
             }
         }

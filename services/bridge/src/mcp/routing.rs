@@ -49,6 +49,8 @@ pub struct Listener {
     pub messages: mpsc::Sender<CallMessage>,
     /// Whether the session is only ever used by this call's requester.
     pub owns_session: bool,
+    /// Set if a question that may have belonged to this call was rejected.
+    pub missed_question: Arc<AtomicBool>,
 }
 
 impl Listener {
@@ -161,14 +163,22 @@ impl<T> Routed<T> {
             return self.requests.find(|it| it.task_id.as_ref() == Some(id));
         }
         let listener = self.requests.only_call();
-        if listener.is_none()
-            && self
+        if listener.is_none() {
+            for request in self
                 .requests
-                .find(SentRequest::is_abandoned)
-                .is_some_and(|it| it.owns_session)
-        {
-            // A call that timed out would make every later question ambiguous too.
-            self.is_lost.store(true, Ordering::Relaxed);
+                .lock()
+                .values()
+                .filter(|it| it.listener.owns_session)
+            {
+                request
+                    .listener
+                    .missed_question
+                    .store(true, Ordering::Relaxed);
+                if request.is_abandoned() {
+                    // A call that timed out would make every later question ambiguous too.
+                    self.is_lost.store(true, Ordering::Relaxed);
+                }
+            }
         }
         listener
     }

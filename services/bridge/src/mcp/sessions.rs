@@ -17,6 +17,7 @@ use worker::Failure;
 use super::{
     connection::{McpConnection, OpenError},
     endpoint::{Endpoint, Kind},
+    turns::SessionTurns,
 };
 use crate::{accounts::Account, file::Sessions};
 
@@ -56,6 +57,7 @@ struct Entry {
 
 pub struct Session {
     pub endpoint: Endpoint,
+    pub turns: SessionTurns,
     connection: tokio::sync::Mutex<Option<McpConnection>>,
 }
 
@@ -213,6 +215,7 @@ impl Entry {
     fn new(endpoint: Endpoint) -> Self {
         let session = Session {
             endpoint,
+            turns: SessionTurns::new(),
             connection: tokio::sync::Mutex::default(),
         };
         Self {

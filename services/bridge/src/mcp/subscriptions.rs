@@ -63,7 +63,7 @@ impl Resources {
     }
 }
 
-impl Exchange<'_> {
+impl Exchange<'_, '_> {
     pub async fn subscribe(&self, uri: &str) -> ServerResponse {
         let capacity = Arc::clone(&self.connection.subscriptions().capacity);
         let permit = capacity.try_acquire_owned().map_err(|_| {

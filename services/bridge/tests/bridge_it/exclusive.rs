@@ -53,6 +53,8 @@ async fn an_exclusive_call_is_not_sent_while_another_one_runs() {
             matches!(&occupied, Reply::Error(it) if it.code == "TOOL_OCCUPIED" && it.retryable),
             "{occupied:?}"
         );
+        let other_session = bridge.call_as("another", "write").await;
+        assert_eq!(other_session["error"]["code"], "TOOL_OCCUPIED");
         assert!(matches!(bridge.call("shared").await, Reply::Output(_)));
         tokio::join!(bridge.call("write"), barrier.wait()).0
     };

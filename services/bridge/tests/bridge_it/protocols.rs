@@ -141,7 +141,14 @@ async fn receive_message(State(stream): State<Stream>, Json(request): Json<Value
             .unbounded_send(Event::default().data(message.to_string()))
             .unwrap();
     };
-    let result = match request["method"].as_str().unwrap() {
+    let result = match request["method"].as_str().unwrap_or("answer") {
+        // A question has the ID of its call.
+        "tools/call" if request["params"]["name"] == "choose" => {
+            let params = json!({ "message": "Which?", "requestedSchema": { "type": "object", "properties": {} } });
+            send(json!({ "id": request["id"], "method": "elicitation/create", "params": params }));
+            return StatusCode::ACCEPTED;
+        }
+        "answer" => json!({ "content": [], "isError": request["error"].is_object() }),
         "initialize" => json!({
             "protocolVersion": "2025-11-25", "serverInfo": { "name": "older", "version": "1.0.0" },
             "capabilities": { "tools": {}, "completions": {}, "resources": { "subscribe": true } },
@@ -149,7 +156,9 @@ async fn receive_message(State(stream): State<Stream>, Json(request): Json<Value
         "tools/list" => {
             let mut export = tool("export");
             export["execution"] = json!({ "taskSupport": "required" });
-            json!({ "tools": [export] })
+            let mut choose = tool("choose");
+            choose["annotations"] = json!({ "readOnlyHint": true });
+            json!({ "tools": [export, choose] })
         }
         "tools/call" if request["params"]["task"].is_object() => {
             json!({ "task": { "taskId": "t1" } })
@@ -179,10 +188,7 @@ async fn receive_message(State(stream): State<Stream>, Json(request): Json<Value
 
 #[tokio::test]
 async fn the_older_transport_carries_tasks_logs_subscriptions_and_completions() {
-    let routes = Router::new()
-        .route("/mcp", get(open_stream))
-        .route("/messages", post(receive_message));
-    let bridge = attach(routes.with_state(Stream::default())).await;
+    let bridge = older_server().await;
     let mut reports = bridge.reports().await;
     let mut next_report =
         async || serde_json::from_slice::<Value>(&reports.recv().await.unwrap().payload).unwrap();
@@ -206,4 +212,28 @@ async fn the_older_transport_carries_tasks_logs_subscriptions_and_completions() 
         Reply::Output(json!({ "completion": { "values": ["Lisbon"] } }))
     );
     bridge.done().await;
+}
+
+#[tokio::test]
+async fn a_read_whose_question_is_ambiguous_waits_and_then_runs_alone() {
+    let bridge = older_server().await;
+    let first = bridge.call_as("agent", "choose").await;
+    let returned = bridge.call_as("agent", "choose").await;
+    assert!(returned["unavailable"].is_object(), "{returned}");
+    assert!(bridge.answer(&first, json!(null)).await["output"].is_object());
+
+    let second = bridge.call_as("agent", "choose").await;
+    assert_eq!(
+        bridge.call_as("agent", "export").await["error"]["code"],
+        "TOOL_OCCUPIED"
+    );
+    assert!(bridge.answer(&second, json!(null)).await["output"].is_object());
+    bridge.done().await;
+}
+
+async fn older_server() -> Served {
+    let routes = Router::new()
+        .route("/mcp", get(open_stream))
+        .route("/messages", post(receive_message));
+    attach(routes.with_state(Stream::default())).await
 }

@@ -34,12 +34,11 @@ async fn a_tool_receives_only_the_recorded_answer_of_its_requester() {
     import_mcp(&world, "1.0.0");
     let file = world.directory.path().join("faulty.bridge.json");
     let _bridge = bridge(&world, "mcp", &file).await;
-    let room = json!({ "room": "Lisbon" });
+    let room = json!({ "room": "Lisbon", "note": "an omitted input" });
 
     let id = approved(&world, "asks").await;
     world.wait_until(&id, "execution.question.asked").await;
     answer(&world, &id, "admin", &room).stderr_has("only the requester");
-    answer(&world, &id, "submitter", &json!({ "note": "new" })).stderr_has("the input `note`");
     answer(&world, &id, "submitter", &room).exits(0);
     world.watch(&id).exits(0);
     let recorded = values(&world, &id);
@@ -49,6 +48,13 @@ async fn a_tool_receives_only_the_recorded_answer_of_its_requester() {
 
     let id = approved(&world, "asks").await;
     world.wait_until(&id, "execution.question.asked").await;
+    let policy = world.write_default_bundle();
+    crate::cli::edit_json(policy.join("bundle.json"), |bundle| {
+        bundle["visible"]["note"] =
+            json!({ "type": "string", "from": { "faulty/asks": ["/note"] } });
+    });
+    world.ask(&["policy", "activate", policy.to_str().unwrap()]);
+    answer(&world, &id, "submitter", &room).stderr_has("the input `note`");
     world.ask(&["skill", "disable", "faulty"]);
     answer(&world, &id, "submitter", &room).stderr_has("disabled");
     world.ask(&["execution", "cancel", &id]);

@@ -25,15 +25,16 @@ async fn pid(bridge: &Served, principal: &str) -> String {
 }
 
 #[tokio::test]
-async fn each_requester_keeps_its_own_process_and_writes_stay_exclusive() {
+async fn each_requester_keeps_its_own_process_and_a_question_blocks_only_that_one() {
     let bridge = local_server(|_| {}).await;
     let first = pid(&bridge, "first").await;
     assert_ne!(pid(&bridge, "second").await, first);
     assert_eq!(pid(&bridge, "first").await, first);
 
     let running = bridge.call_as("first", "asks").await;
+    pid(&bridge, "second").await;
     assert_eq!(
-        bridge.call_as("second", "pid").await["error"]["code"],
+        bridge.call_as("first", "pid").await["error"]["code"],
         "TOOL_OCCUPIED"
     );
     bridge.answer(&running, json!(null)).await;

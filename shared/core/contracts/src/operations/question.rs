@@ -10,7 +10,7 @@ use crate::{
 
 message! {
     /// `controlPlane.execution.question.answer`: Answers the question of a running tool. Only the requester can answer,
-    /// and an answer cannot set or change an input of the call. Not in the reference contract.
+    /// and an answer cannot change an input that was approved or that policy reads. Not in the reference contract.
     input AnswerInput {
         execution_id: ExecutionId,
         /// The step's `awaitedAnswer`.

@@ -1,7 +1,9 @@
 //! A running tool's requests for input, and their answers. The attempt keeps running meanwhile, so a question changes
 //! nothing about its timeout, budgets or slots.
 
-use std::{collections::BTreeMap, sync::Arc};
+mod inputs;
+
+use std::sync::Arc;
 
 use contracts::{
     event::Event,
@@ -11,7 +13,6 @@ use contracts::{
     plan::PlanStep,
     question::{EXPIRY_MARGIN_MS, QUESTIONS_MAX, QuestionKind, WorkerQuestion},
     time::Timestamp,
-    truncate,
 };
 use serde_json::Value;
 
@@ -37,7 +38,7 @@ pub enum AnswerError {
     #[error("invalid `response`: {0}")]
     Malformed(&'static str),
     #[error(
-        "the answer would change the input `{0}` after the call was authorized: make a new call with that value"
+        "the answer would change the input `{0}` that policy or an approval depends on: make a new call with that value"
     )]
     ChangesInput(String),
 }
@@ -142,7 +143,7 @@ pub fn answer(
     if let Some(response) = response {
         check_format(question.asked.kind, response)?;
         if question.asked.kind == QuestionKind::Elicitation {
-            check_inputs_unchanged(known, step, response, catalogue)?;
+            inputs::check_pinned(known, step, response, catalogue)?;
         }
     }
     let event = QuestionAnswered {
@@ -156,6 +157,24 @@ pub fn answer(
         rules: RULES_VERSION,
     };
     Ok(vec![event.into()])
+}
+
+/// Checks a new answer against the current holds and policy. It is separate from [`answer`], because replay does not
+/// know which of them applied.
+pub fn check_current(
+    known: &ExecutionState,
+    response: &Value,
+    catalogue: &Catalogue,
+) -> Result<(), AnswerError> {
+    for (step, question) in latest(known) {
+        if known.is_skill_stopped(catalogue, &step.uses) {
+            return Err(AnswerError::Stopped);
+        }
+        if question.asked.kind == QuestionKind::Elicitation {
+            inputs::check_current(known, step, response, catalogue)?;
+        }
+    }
+    Ok(())
 }
 
 /// Checks the outline of a response. The tool validates the content against its own schema.
@@ -179,53 +198,4 @@ fn check_format(kind: QuestionKind, response: &Value) -> Result<(), AnswerError>
         QuestionKind::Elicitation | QuestionKind::Sampling => return Ok(()),
     };
     Err(AnswerError::Malformed(problem))
-}
-
-/// Rejects a field that has the name of an input and another value. An input that the call omitted counts too, because
-/// policy and approvers relied on its absence.
-fn check_inputs_unchanged(
-    known: &ExecutionState,
-    step: &PlanStep,
-    response: &Value,
-    catalogue: &Catalogue,
-) -> Result<(), AnswerError> {
-    let inputs = known.effective_for(step).inputs().unwrap_or_default();
-    let action = catalogue.action(&known.workspace, &step.uses, &step.action);
-    let declared = action.and_then(|(_, it)| it.input.get("properties")?.as_object());
-    let mut authorized: BTreeMap<String, Vec<&Value>> = BTreeMap::new();
-    for (name, _) in declared.into_iter().flatten() {
-        authorized.entry(normalize(name)).or_default();
-    }
-    for (name, value) in fields(&inputs) {
-        authorized.entry(normalize(name)).or_default().push(value);
-    }
-    for (name, value) in response.get("content").into_iter().flat_map(fields) {
-        let Some(values) = authorized.get(&normalize(name)) else {
-            continue;
-        };
-        let answered = value_digest(value);
-        if values.is_empty() || values.iter().any(|it| value_digest(it) != answered) {
-            return Err(AnswerError::ChangesInput(truncate::chars(name, 64)));
-        }
-    }
-    Ok(())
-}
-
-/// Returns the fields of a value at any depth.
-fn fields(value: &Value) -> Vec<(&String, &Value)> {
-    let mut found = Vec::new();
-    let mut pending = vec![value];
-    while let Some(value) = pending.pop() {
-        pending.extend(value.as_array().into_iter().flatten());
-        if let Some(object) = value.as_object() {
-            found.extend(object);
-            pending.extend(object.values());
-        }
-    }
-    found
-}
-
-/// Makes `account_id` and `accountId` the same name.
-fn normalize(name: &str) -> String {
-    name.to_lowercase().replace(['_', '-', ' '], "")
 }

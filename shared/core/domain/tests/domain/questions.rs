@@ -10,7 +10,7 @@ use domain::{
 };
 use serde_json::{Value, json};
 
-use super::kit::{DAY, World, actor, given_running, step};
+use super::kit::{DAY, World, actor, fake_verifier::assist, given, given_running, step};
 
 fn question(world: &World, id: &str) -> Option<Event> {
     let question = WorkerQuestion {
@@ -62,10 +62,18 @@ fn only_the_first_answer_of_the_requester_counts() {
 }
 
 #[test]
-fn an_answer_can_repeat_an_input_but_not_change_it() {
+fn an_answer_cannot_change_an_approved_input() {
     let mut call = step("a");
     call["with"] = json!({ "payment": { "account_id": "A-1" } });
-    let world = asked(&[call]);
+    let steps = [call];
+    assert!(answer(&asked(&steps), "sam", &json!({ "accountId": "B-2" })).is_ok());
+
+    let mut world = given(&steps)
+        .with_verdict("a", assist())
+        .started()
+        .after_approval("a", "ann");
+    world.store(question(&world, "q1").unwrap(), Service::Executor, None);
+    assert!(answer(&world, "sam", &json!({ "date": "tomorrow" })).is_ok());
     assert!(answer(&world, "sam", &json!({ "accountId": "A-1" })).is_ok());
     assert_eq!(
         rejection(&world, "sam", &json!({ "accountId": "B-2" })),
