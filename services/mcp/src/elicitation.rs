@@ -184,7 +184,10 @@ impl Request {
         let Some(state) = state else {
             return Ok(());
         };
-        let id = parse_execution_id(state.split_once('/').map_or(state, |it| it.0))?;
+        let id = match QuestionKey::parse(state) {
+            Some(key) => key.0,
+            None => parse_execution_id(state)?,
+        };
         self.resumed = Some(id);
         Box::pin(self.store_answers(id, replies.unwrap_or_default())).await
     }
