@@ -140,7 +140,9 @@ async def views() -> None:
         assert best == "hotel__choose", best
         assert value(await client.call_tool("call_tool", {"name": best, "arguments": "{}"})) == ACCEPTED
         assert (await client.call_tool("call_tool", {"name": best, "dryRun": True})).is_error
-        changed = await client.call_tool("call_tool", {"name": best, "arguments": {"room": "7"}})
+        pending = execution(await client.call_tool("call_tool", {"name": "hotel__book", "arguments": {"room": "7"}}))
+        await command("execution", "approve", pending["id"], "--yes")
+        changed = await client.call_tool("wait_for_result", {"executionId": pending["id"], "waitSeconds": 50})
         assert value(changed) == {"action": "cancel"} and "not passed" in changed.content[-1].text, changed
         prompt = types.PromptReference(type="ref/prompt", name="hotel__welcome")
         assert (await client.complete(prompt, {"name": "guest", "value": ""})).completion.values == ["welcome"]
