@@ -399,11 +399,11 @@ impl ServerHandler for AgentServer {
         let error = request
             .params
             .as_ref()
-            .and_then(|it| serde_json::from_value::<ErrorData>(it.get("error")?.clone()).ok());
+            .and_then(|it| it.get("error")?.as_str());
         if request.method == super::numbers::UNREADABLE
             && let Some(error) = error
         {
-            return Err(error);
+            return Err(ErrorData::parse_error(error.to_owned(), None));
         }
         Err(ErrorData::new(
             ErrorCode::METHOD_NOT_FOUND,

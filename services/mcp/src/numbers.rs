@@ -25,16 +25,16 @@ pub(super) const REQUEST_BYTES_MAX: usize = 16 * 1024 * 1024;
 
 const BUFFER_BYTES: usize = 64 * 1024;
 
-/// A synthetic JSON-RPC method that represents a request that `rmcp` would misread. The handler returns its `error`
-/// parameter to the client.
+/// A synthetic JSON-RPC method that represents an unparsable request. The handler returns its `error` parameter
+/// to the client as a parse error.
 pub const UNREADABLE: &str = "control-plane/unreadable";
 
 /// Preprocesses a message from standard input. Without this, `rmcp` would never respond to a request that contains
 /// a lone surrogate.
 fn preprocess(message: Vec<u8>) -> Vec<u8> {
     let Cow::Owned(repaired) = without_lone_surrogates(&message) else {
-        return match rejection(&message) {
-            Some((id, request, error)) => unreadable(&id, &request, &error),
+        return match reserved_string_request(&message) {
+            Some((id, request)) => unreadable(&id, &request, &reserved_string_error()),
             None => tag(message),
         };
     };
@@ -47,20 +47,7 @@ fn preprocess(message: Vec<u8>) -> Vec<u8> {
     };
     let error = "a string contains half of a UTF-16 surrogate pair, such as a truncated emoji: remove it and repeat \
                  the call";
-    unreadable(id, &parsed, &ErrorData::parse_error(error, None))
-}
-
-/// Returns the ID and the content of a request that `rmcp` would misread, and the error to return instead.
-fn rejection(message: &[u8]) -> Option<(Value, Value, ErrorData)> {
-    if let Some((id, request)) = reserved_string_request(message) {
-        return Some((
-            id,
-            request,
-            ErrorData::parse_error(reserved_string_error(), None),
-        ));
-    }
-    let (request, error) = crate::tasks::reject_augmented_call(message)?;
-    Some((request.get("id")?.clone(), request, error))
+    unreadable(id, &parsed, error)
 }
 
 /// Returns the ID and the content of a request whose arguments contain a string that would arrive as a number.
@@ -92,7 +79,7 @@ fn reserved_string_error() -> String {
 }
 
 /// Returns the [`UNREADABLE`] request that replaces a client's request.
-fn unreadable(id: &Value, replaced: &Value, error: &ErrorData) -> Vec<u8> {
+fn unreadable(id: &Value, replaced: &Value, error: &str) -> Vec<u8> {
     let params =
         json!({ "error": error, "_meta": replaced.pointer("/params/_meta").unwrap_or(&json!({})) });
     let request = json!({ "jsonrpc": "2.0", "id": id, "method": UNREADABLE, "params": params });
@@ -115,7 +102,8 @@ pub async fn convert(request: Request, next: Next) -> Response {
         let error = format!("the request is incomplete or larger than {REQUEST_BYTES_MAX} bytes");
         return (StatusCode::PAYLOAD_TOO_LARGE, error).into_response();
     };
-    if let Some((id, _, error)) = rejection(&message) {
+    if let Some((id, _)) = reserved_string_request(&message) {
+        let error = ErrorData::parse_error(reserved_string_error(), None);
         return Json(json!({ "jsonrpc": "2.0", "id": id, "error": error })).into_response();
     }
     parts.headers.remove(CONTENT_LENGTH);

@@ -2,9 +2,7 @@
 
 use rmcp::{
     ErrorData,
-    model::{
-        DetailedTask, ErrorCode, GetTaskResult, Task, TaskPayload, TaskStatus, UpdateTaskParams,
-    },
+    model::{DetailedTask, GetTaskResult, Task, TaskPayload, TaskStatus, UpdateTaskParams},
 };
 use serde_json::Value;
 
@@ -53,27 +51,6 @@ pub async fn update(mut request: Request, params: UpdateTaskParams) -> Result<()
         .await
 }
 
-/// Detects a call that requests a task in the experimental form of protocol version 2025-11-25. `rmcp` ignores that
-/// parameter, so the tool would run and the client would then discard its result. Later versions must ignore it.
-pub fn reject_augmented_call(message: &[u8]) -> Option<(Value, ErrorData)> {
-    let text = str::from_utf8(message)
-        .ok()
-        .filter(|it| it.contains("\"task\""))?;
-    let request: Value = serde_json::from_str(text).ok()?;
-    let is_augmented = request.get("method")? == "tools/call"
-        && request.pointer("/params/task")?.is_object()
-        && request
-            .pointer("/params/_meta/io.modelcontextprotocol~1protocolVersion")
-            .is_none();
-    let advice = "the parameter `task` is not supported: call the tool without it, even if its server requires tasks. Nothing was executed";
-    is_augmented.then(|| {
-        (
-            request,
-            ErrorData::new(ErrorCode::METHOD_NOT_FOUND, advice, None),
-        )
-    })
-}
-
 impl Response<'_> {
     pub(crate) fn task(&self) -> Task {
         let record = &self.output.execution;
@@ -87,31 +64,6 @@ impl Response<'_> {
         match result::reasons(self.output).next() {
             Some(reason) => task.with_status_message(reason.text.clone()),
             None => task,
-        }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use serde_json::json;
-
-    use super::*;
-
-    #[test]
-    fn only_the_task_parameter_of_an_earlier_protocol_version_is_rejected() {
-        let current = json!({ "io.modelcontextprotocol/protocolVersion": "2026-07-28" });
-        for (params, is_rejected) in [
-            (json!({ "task": { "ttl": 60_000 } }), true),
-            (json!({ "task": null }), false),
-            (json!({ "arguments": { "task": {} } }), false),
-            (json!({ "task": {}, "_meta": current }), false),
-        ] {
-            let call = json!({ "id": 1, "method": "tools/call", "params": params }).to_string();
-            assert_eq!(
-                reject_augmented_call(call.as_bytes()).is_some(),
-                is_rejected,
-                "{call}"
-            );
         }
     }
 }
