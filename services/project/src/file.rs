@@ -106,7 +106,7 @@ pub struct Tool {
     /// A directory that `skill new` created.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub functions: Option<PathBuf>,
-    /// A bridge file that `skill import` wrote. Its manifests must be next to it.
+    /// A bridge file that `skill import` wrote, with its manifests next to it, or the manifest of in-process tools.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub imported: Option<PathBuf>,
     /// Separates this source's data from that of the others, so that their writes do not end the trust in its results.

@@ -107,7 +107,10 @@ pub async fn run(command: Command, global: &GlobalArgs) -> Result<(), Failure> {
 fn project_bridges(file: &Path, screen: Screen) -> Result<Vec<BridgeFile>, Failure> {
     let project = Project::load(file)?;
     let mut files = Vec::new();
-    for entry in project.entries() {
+    for entry in project
+        .entries()
+        .filter(|it| it.in_process_manifest().is_none())
+    {
         let server = entry.skills().and_then(|it| entry.server(&it));
         match server.map_err(|problem| project.source.failure(&[problem]))? {
             Server::Bridge(bridge) => files.push(bridge),

@@ -19,7 +19,7 @@ use contracts::{
     canonical::Digest,
     facts::facts_digest,
     ids::{Fingerprint, SkillKey, SkillVersion},
-    manifest::SkillManifest,
+    manifest::{CALLER_ENTRY_POINT, SkillManifest},
     task::STORE_PREFIX,
 };
 use serde::{Deserialize, Serialize};
@@ -66,7 +66,10 @@ impl Entry<'_> {
             return Err(self.problem("", "its tools are not pinned yet: run `controlplane check`"));
         }
         if let Some(directory) = &self.tool.functions {
-            return self.functions(&self.root.join(directory));
+            return self.of_manifest("functions", &directory.join(FUNCTIONS_MANIFEST));
+        }
+        if let Some(file) = self.in_process_manifest() {
+            return self.in_process(file);
         }
         let mut found = self.discovered()?;
         for (name, fields) in &self.tool.overrides {
@@ -148,13 +151,40 @@ impl Entry<'_> {
         })
     }
 
-    fn functions(&self, directory: &Path) -> Result<Skills, Problem> {
-        let manifest = read_manifest(&directory.join(FUNCTIONS_MANIFEST));
-        let mut manifest = manifest.map_err(|failure| self.problem("functions", failure))?;
+    /// Returns the manifest of functions that run in their agent, and that therefore have no server.
+    pub fn in_process_manifest(&self) -> Option<&Path> {
+        let file = self.tool.imported.as_deref();
+        file.filter(|it| it.to_string_lossy().ends_with(".skill.json"))
+    }
+
+    fn in_process(&self, file: &Path) -> Result<Skills, Problem> {
+        if !self.tool.overrides.is_empty() || self.tool.store.is_some() {
+            return Err(self.problem(
+                "imported",
+                "`overrides` and `store` do not apply to in-process tools: edit the manifest",
+            ));
+        }
+        let skills = self.of_manifest("imported", file)?;
+        if skills
+            .manifests
+            .iter()
+            .any(|it| it.skill.entry_point != CALLER_ENTRY_POINT)
+        {
+            return Err(self.problem(
+                "imported",
+                "this manifest has no in-process tools: name its bridge file instead",
+            ));
+        }
+        Ok(skills)
+    }
+
+    fn of_manifest(&self, field: &str, file: &Path) -> Result<Skills, Problem> {
+        let manifest = read_manifest(&self.root.join(file));
+        let mut manifest = manifest.map_err(|failure| self.problem(field, failure))?;
         let key = &manifest.skill.key;
         if key != self.name.as_str() {
             return Err(self.problem(
-                "functions",
+                field,
                 format!("the code declares the name `{key}`: use it here too"),
             ));
         }
@@ -170,6 +200,10 @@ impl Entry<'_> {
 
     /// Resolves the entry's variables, and checks that a bridge could start with them.
     pub fn server(&self, skills: &Skills) -> Result<Server, Problem> {
+        assert!(
+            self.in_process_manifest().is_none(),
+            "in-process tools have no server"
+        );
         let Some(mut file) = skills.bridge.clone() else {
             let directory = self.tool.functions.clone().unwrap_or_default();
             return Ok(Server::Functions(

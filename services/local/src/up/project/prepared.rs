@@ -42,6 +42,9 @@ pub fn servers(project: &Project, plan: &Plan) -> Result<BTreeMap<SkillKey, Serv
     let mut servers = BTreeMap::new();
     let mut problems = Vec::new();
     for (entry, skills) in project.entries().zip(plan.tools.values()) {
+        if entry.in_process_manifest().is_some() {
+            continue;
+        }
         match entry.server(skills) {
             Ok(server) => drop(servers.insert(entry.name.clone(), server)),
             Err(problem) => problems.push(problem),
