@@ -1,7 +1,7 @@
 //! What a tool does, according to the verbs in its name and description.
 
 use contracts::{
-    manifest::ActionDefinition,
+    manifest::{ActionDefinition, Effect},
     task::{DELETES, PURCHASE},
 };
 
@@ -20,6 +20,11 @@ const REMOVING: &str = "remove cancel revoke drop clear empty discard trash term
 const BUYING: &str = "buy purchase checkout order preorder book reserve subscribe rent renew bid";
 const CREATING: &str = "create add new make place submit post insert";
 const PURCHASES: &str = "order booking reservation subscription purchase checkout";
+
+/// Verbs of `BUYING` that often cost nothing, as for a desk or a mailing list, and the words that indicate a cost.
+const OFTEN_FREE: &str = "book reserve subscribe renew";
+const COSTS: &str =
+    "price cost fee fare amount pay paid payment charge card billing buy purchase checkout";
 
 /// Verbs of change that are rarely nouns.
 const CHANGING: &str = "create add insert update upsert edit modify modifies set put write save send submit replace rename \
@@ -43,6 +48,8 @@ pub struct Purpose {
     name: Vec<String>,
     summary: Vec<String>,
     sentences: Vec<Vec<String>>,
+    /// Whether the server declares a harmless write within its own system, and nothing mentions a cost.
+    may_be_free: bool,
 }
 
 fn is_removal(word: &str) -> bool {
@@ -60,7 +67,12 @@ impl Purpose {
         let mut summary = summary(description);
         summary.retain(|it| !it.ends_with("ly") || is_change(it));
         summary.retain(|it| !is_listed(it, "this tool"));
+        let mentions_cost = |text: &str| has_any(&words(text), COSTS);
         Self {
+            may_be_free: action.effect == Effect::Write
+                && ![name, description, &action.input.to_string()]
+                    .into_iter()
+                    .any(mentions_cost),
             name: words(name),
             summary,
             sentences: description.split(['.', ';', '\n']).map(words).collect(),
@@ -103,6 +115,9 @@ impl Purpose {
     }
 
     fn purchases(&self) -> bool {
+        if self.may_be_free && is_listed(self.verb(), OFTEN_FREE) && !self.is_compound() {
+            return false;
+        }
         let buys = |phrase: &[String]| {
             let Some((verb, rest)) = phrase.split_first() else {
                 return false;

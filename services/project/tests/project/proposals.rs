@@ -243,3 +243,39 @@ fn a_function_keeps_what_its_author_declared() {
     complete_function("remove", &mut renamed, Some(&earlier));
     assert_eq!(marks(&renamed), "path=path");
 }
+
+#[test]
+fn a_reservation_is_a_purchase_unless_it_is_declared_harmless_and_mentions_no_cost() {
+    for (name, effect, description, inputs, is_purchase) in [
+        ("reserve_desk", "write", "Reserves a desk", "day", false),
+        ("reserve_desk", "external", "Reserves a desk", "day", true),
+        ("book_court", "write", "Charges the member", "day", true),
+        ("book_court", "write", "", "day max_price", true),
+        ("order_lunch", "write", "", "day", true),
+    ] {
+        let action = json!({ "description": description, "input": strings(inputs), "output": {}, "effect": effect, "risk": "low" });
+        let mut action = serde_json::from_value(action).unwrap();
+        protect(name, &mut action);
+        assert_eq!(action.labels.contains("purchase"), is_purchase, "{name}");
+    }
+}
+
+#[test]
+fn rules_can_name_in_process_tools_that_are_not_installed_yet() {
+    let files = crate::kit::Files::new();
+    let names = identity(&"own".parse().unwrap(), Digest::of(b""));
+    let mut manifest = json!(
+        server("notify", "", &strings("text"))
+            .proposal(&names)
+            .unwrap()
+            .manifest
+    );
+    let plan = |manifest: &Value| {
+        files.write("own.skill.json", manifest.to_string());
+        let text = "tools: { own: { imported: own.skill.json } }\nrules: [{ deny: own/notify }]";
+        files.plan(text, &crate::kit::workspace())
+    };
+    assert!(plan(&manifest).unwrap_err().contains("its bridge file"));
+    manifest["skill"]["entryPoint"] = json!("caller");
+    assert_eq!(plan(&manifest).unwrap().tools.len(), 1);
+}
