@@ -67,7 +67,7 @@ pub enum BridgeFileError {
     #[error("invalid URL `{0}`: use one that starts with `https://` or `http://`")]
     Url(String),
     #[error(
-        "`{0}` is a private address: allow it with `--private`, or `\"private\": true` in the bridge file"
+        "`{0}` is a private address: set `private: true` for the tool in its project or bridge file, or import it with `--private`"
     )]
     Private(String),
     #[error("the command that starts the MCP server is empty")]

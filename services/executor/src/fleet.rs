@@ -32,6 +32,7 @@ use tokio_util::sync::CancellationToken;
 use tracing::Instrument as _;
 
 use crate::{
+    connections,
     driver::{self, ExitReason, effect_grace_period},
     held::{Deliveries, WakeDelivery, is_stale},
     lifting,
@@ -242,7 +243,11 @@ impl Fleet {
                 if let Some(limit) = wake.timer.as_deref().and_then(slots::limit_of_timer) {
                     fleet.slots.inspect(&host, workspace, limit).await
                 } else if wake.aggregate.kind() == AggregateKind::Principal {
-                    voters::wake_all(&host, &delivery, workspace).await
+                    if !connections::is_retry(&wake) {
+                        voters::wake_all(&host, &delivery, workspace).await?;
+                        connections::wake_all(&host, &delivery, &wake).await?;
+                    }
+                    connections::delete_ended(&host, &wake).await
                 } else {
                     lifting::wake_all(&host, &delivery).await
                 }

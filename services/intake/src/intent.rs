@@ -101,7 +101,7 @@ pub(crate) async fn submit(
             let existing = call.intake.load_if_exists(&call.execution(id)).await?;
             store(call, id, &submission, trace_id, Some(existing)).await
         }
-        (None, Some(join)) => repeat::submit(call, &submission, trace_id, join).await,
+        (None, Some(join)) => repeat::submit(call, &submission, trace_id, join, None).await,
         (None, None) => {
             let id = call.intake.host.ambient.execution_id();
             store(call, id, &submission, trace_id, None).await

@@ -19,7 +19,7 @@
 //! * [`event`], [`cloud_event`]: intents sent as `CloudEvents`; [`inbox`]: those queued on the broker
 //! * [`intent`], [`plan`], [`execution`], [`run`], [`resolve`], [`correct`], [`message`], [`many`], [`step`],
 //!   [`skill`], [`policy`], [`incident`], [`notice`], [`hold`], [`schedule`], [`principal`], [`task`],
-//!   [`workspace`]: the commands
+//!   [`connection`], [`workspace`]: the commands
 //! * [`caller_step`]: authorizes the calls that run in their caller
 //! * [`slack`]: votes from the buttons of Slack messages
 //! * [`error_response`]: converts rejections and failures to responses
@@ -30,6 +30,7 @@ mod caller_step;
 pub mod cloud_event;
 mod command_response;
 mod commit;
+mod connection;
 mod correct;
 mod erasure;
 mod error_response;

@@ -97,6 +97,7 @@ impl Card {
         let hold = state.covering_hold(catalogue, &review.step.uses);
         let mut sections = vec![
             ("Call", call.title.text.clone()),
+            ("Uses", call.account.clone().unwrap_or_default()),
             ("Signs of an attack", describe_evidence(&impact)),
             ("Similar requests", describe_comparison(block)),
             (

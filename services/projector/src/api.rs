@@ -235,7 +235,7 @@ async fn handle_feed(
     let after = request.resume_position(headers);
     match name {
         FeedName::Execution => {
-            let progress = request.flag("progress");
+            let progress = feed::execution::Reports::requested(&mut request);
             request.finish()?;
             let ids = ids.map_err(|error| invalid_path_error(&error))?;
             let id = execution_id(&ids)?;
@@ -323,6 +323,7 @@ async fn dispatch_query(
         OperationName::HoldList => respond!(query::hold::list),
         OperationName::PrincipalGet => respond!(query::principal::get),
         OperationName::PrincipalList => respond!(query::principal::list),
+        OperationName::ConnectionList => respond!(query::connection::list),
         OperationName::WorkspaceList => respond!(query::workspace::list),
         OperationName::ScheduleList => respond!(query::schedule::list),
         OperationName::AccessList => respond!(query::access::list),

@@ -7,6 +7,7 @@ pub mod access;
 pub mod action;
 pub mod approval;
 pub mod batch;
+pub mod connection;
 pub mod cursor;
 pub mod erasure;
 pub mod event;

@@ -176,6 +176,11 @@ impl SignIn {
                 "`signIn.clientSecret` is set without a client: set `signIn.clientId` too",
             );
         }
+        if self.client_secret.is_some() && !self.has_issuer() {
+            return invalid(
+                "the server could choose who receives `signIn.clientSecret`: set `signIn.issuer` too",
+            );
+        }
         if self.authorization_url.is_some() != self.token_url.is_some() {
             return invalid("set both `signIn.authorizationUrl` and `signIn.tokenUrl`, or neither");
         }

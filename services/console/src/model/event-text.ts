@@ -68,12 +68,18 @@ export function describeEvent(entry: HistoryEvent): string {
       return `A vote lapsed: ${String(data.approver ?? data.voter)} ${data.cause === 'revoked' ? 'was revoked' : 'is no longer eligible'}`;
     case 'execution.step.queued':
       return `Queued for ${describeLimit(data.limit)}`;
+    case 'execution.connection.requested':
+      return 'Waiting for the user to connect an account';
     case 'execution.step.offered':
       return 'Offered to its caller';
     case 'execution.step.claimed':
       return 'claimed the step';
     case 'execution.step.started':
       return data.takeover ? `Taken over, ${attempt}` : `Started, ${attempt}`;
+    case 'execution.question.asked':
+      return `The tool sent a question to the ${data.kind === 'sampling' ? 'model' : 'user'}`;
+    case 'execution.question.answered':
+      return "responded to the tool's question";
     case 'execution.step.accepted':
       return 'Accepted for asynchronous completion';
     case 'execution.step.reported':
@@ -144,6 +150,8 @@ export function describeEvent(entry: HistoryEvent): string {
       return byActor('changed permissions', 'Permissions changed');
     case 'principal.tokens.changed':
       return byActor('changed tokens', 'Tokens changed');
+    case 'principal.connection.changed':
+      return `changed an account at ${String(data.skill)}`;
     case 'principal.revoked':
       return byActor('revoked a principal', 'Principal revoked');
     case 'hold.placed':

@@ -103,7 +103,8 @@ export function SignIn() {
         </p>
         <p>
           <b>Started this server yourself?</b> <code>controlplane up</code> prints a sign-in link for the
-          approver. For the administrator, run <code>controlplane open --as admin</code>.
+          approver. For the administrator, run <code>controlplane open --as admin</code>, and likewise for any
+          other user.
         </p>
       </details>
     </>

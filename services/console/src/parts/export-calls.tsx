@@ -30,6 +30,7 @@ function rowsOf({ call, execution }: Entry): CsvRow[] {
     Outcome: call.outcomeText,
     Approvers: call.approvedBy?.join(', '),
     Reason: call.reason && plainText(call.reason),
+    Account: call.account,
     Link: absoluteLink(callLink(execution.executionId, execution.calls && call.stepId)),
   }));
 }

@@ -87,6 +87,7 @@ interface TextProps extends FieldProps {
   initial?: string;
   isRequired?: boolean;
   isMultiline?: boolean;
+  isSecret?: boolean;
 }
 
 export function TextField(props: TextProps) {
@@ -100,7 +101,15 @@ export function TextField(props: TextProps) {
   return (
     <div class="field">
       <label for={control.id}>{props.label}</label>
-      {props.isMultiline ? <textarea rows={3} {...all} /> : <input autocapitalize="off" {...all} />}
+      {props.isMultiline ? (
+        <textarea rows={3} {...all} />
+      ) : (
+        <input
+          autocapitalize="off"
+          {...(props.isSecret ? { type: 'password' } : { type: 'text' })}
+          {...all}
+        />
+      )}
       {notes}
     </div>
   );

@@ -113,6 +113,7 @@ export const PAGES: NavItem[] = [
     shortcut: 'l',
   },
   { path: '/health', name: 'Health', destination: 'Settings', grant: 'health.read', shortcut: 'h' },
+  { path: '/accounts', name: 'Connected accounts', grant: 'skill.read', keywords: 'connections' },
   { path: '/setup', name: 'Get started', grant: 'skill.install', keywords: 'setup' },
 ];
 

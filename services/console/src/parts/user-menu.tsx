@@ -1,5 +1,5 @@
 import { useState } from 'preact/hooks';
-import { errorMessage } from '../api/client';
+import { errorMessage, may } from '../api/client';
 import { signOut, workspaces } from '../api/session';
 import type { Me } from '../api/types';
 import { useStore } from '../store';
@@ -20,6 +20,7 @@ export function UserMenu({ who }: { who: Me }) {
           Signed in as <b>{who.id}</b> in workspace <b>{who.workspace}</b>
         </p>
         <ThemeSwitch />
+        {who.type === 'user' && may('skill.read') && <a href="/accounts">Connected accounts</a>}
         <button type="button" onClick={() => isShortcutHelpOpen.set(true)}>
           Keyboard shortcuts
         </button>

@@ -165,6 +165,7 @@ impl Call {
             Some(arguments) => format!("{tool} {arguments}"),
             None => tool.clone(),
         }));
+        details.extend(summary.account.iter().map(|it| format!("with {it}")));
         if is_complete {
             details.extend(summary.details.iter().flatten().cloned());
         }

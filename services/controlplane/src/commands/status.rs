@@ -36,6 +36,8 @@ struct Report {
     unknown_outcomes: Option<u64>,
     /// The executions that are running or on hold.
     unfinished: Option<u64>,
+    /// Those of them that wait for a user's account.
+    awaiting_accounts: Option<u64>,
 }
 
 #[derive(Default, Serialize)]
@@ -76,6 +78,12 @@ pub async fn run(global: &GlobalArgs) -> Result<(), Failure> {
         json!({ "statuses": ["running", "stopping"], "limit": 1 }),
     )
     .await?;
+    let unconnected: Option<execution::ListOutput> = query(
+        api,
+        OperationName::ExecutionList,
+        json!({ "waitingFor": "connection", "limit": 1 }),
+    )
+    .await?;
     let policy = calls::policy(api, None, None).await.ok();
     let report = Report {
         url: api.console_url(""),
@@ -95,6 +103,7 @@ pub async fn run(global: &GlobalArgs) -> Result<(), Failure> {
         incidents: incidents.map(|it| it.open),
         unknown_outcomes: unknown.map(|it| it.total),
         unfinished: active.map(|it| it.total),
+        awaiting_accounts: unconnected.map(|it| it.total),
     };
     session
         .screen
@@ -183,8 +192,22 @@ impl Report {
             );
             lines.push(screen.alert(&screen.labeled("unknown", &text)));
         }
+        lines.extend(self.render_waiting(screen));
+        lines.join("\n")
+    }
+
+    fn render_waiting(&self, screen: Screen) -> Vec<String> {
+        let mut lines = Vec::new();
+        if let Some(number @ 1..) = self.awaiting_accounts {
+            let text = format!(
+                "{} for a user to connect an account: see `controlplane log`",
+                count(number, "call")
+            );
+            lines.push(screen.labeled("waiting", &text));
+        }
         match &self.approvals {
             None => {}
+            Some(pending) if pending.items.is_empty() && !lines.is_empty() => {}
             Some(pending) if pending.items.is_empty() => {
                 lines.push(screen.labeled("waiting", "nothing"));
             }
@@ -202,6 +225,6 @@ impl Report {
                 );
             }
         }
-        lines.join("\n")
+        lines
     }
 }

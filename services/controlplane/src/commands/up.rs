@@ -180,11 +180,12 @@ fn project_summary(
         parts.extend(trial.map(|it| screen.waiting(&format!("warning: {it}"))));
     }
     parts.push(format!(
-        "{up}\n  {link}  (opens the console, once)\n\nIn another terminal:\n  \
+        "{up}\n  {link}  (opens the console, once)\n  {url}/mcp  (for MCP clients)\n\nIn another terminal:\n  \
          {command_prefix} status     what is waiting\n  {command_prefix} approve    decide\n  \
          {command_prefix} log        what was called\n\nEdits of the project file apply when you save it. Press Ctrl-C to stop.",
         up = screen.success("The control plane is up."),
         link = plane.sign_in.as_ref().unwrap_or(&plane.context.url),
+        url = plane.context.url,
     ));
     format!("\n{}", parts.join("\n\n"))
 }

@@ -208,7 +208,10 @@ fn task_lines(screen: Screen, item: &ApprovalSummary) -> Vec<String> {
     let id = item.task_id.map(|it| it.to_string());
     let task = item.task.as_ref();
     let lines = [
-        ("uses", item.summary.as_ref().and_then(|it| it.account.as_ref())),
+        (
+            "uses",
+            item.summary.as_ref().and_then(|it| it.account.as_ref()),
+        ),
         ("task", id.as_ref()),
         ("end user", task.and_then(|it| it.end_user.as_ref())),
         ("prompt", task.and_then(|it| it.request.as_ref())),

@@ -42,6 +42,7 @@ pub fn headline(screen: Screen, call: &CallSummary) -> Vec<String> {
         ("call", Some(title(call))),
         ("outcome", Some(outcome(screen, call))),
         ("reason", reason(call)),
+        ("uses", call.account.as_deref().map(sanitize_text)),
         ("next", next),
     ];
     let label = |(topic, text): (&str, Option<String>)| {

@@ -319,6 +319,7 @@ impl Desk {
                 );
                 BTreeMap::from([(EXECUTION, text(&self.send(&call).await.2["executionId"]))])
             }
+            "execution.question.answer" => self.questioned().await,
             "execution.step.report" => self.called().await,
             "execution.resume" => {
                 let real = self.submit(WAITS, &[], "running").await;
@@ -332,6 +333,14 @@ impl Desk {
                 let real = self.blocked().await;
                 raised(&self.world, &real[EXECUTION]).await;
                 real
+            }
+            "connection.start" | "connection.add" | "connection.revoke" => {
+                let mut manifest = examples::input(OperationName::SkillInstall)["manifest"].take();
+                manifest["skill"] =
+                    json!({ "key": "calendar", "version": "1.0.0", "entryPoint": "nats:desk" });
+                manifest["metadata"]["personalAccounts"] = json!(true);
+                self.world.install_skill(&manifest);
+                Real::new()
             }
             "principal.reinstate" => {
                 let revoke = Self::post(
@@ -416,6 +425,29 @@ impl Desk {
         real
     }
 
+    /// Starts a step whose worker sends a question.
+    async fn questioned(&self) -> Real {
+        self.install_desk();
+        let step = json!({ "id": "hello", "uses": "acme.desk/add", "with": { "text": "ask" } });
+        let intent = json!({ "workspaceId": "demo", "text": "Ask", "draft": { "steps": [step] } });
+        let id = text(&self.send(&Self::post("/v1/intent.submit", &intent)).await.2["executionId"]);
+        self.world.wait_until(&id, "execution.question.asked").await;
+        let record = self
+            .send(&Self::post(
+                "/v1/execution.get",
+                &json!({ "executionId": id }),
+            ))
+            .await
+            .2;
+        BTreeMap::from([
+            (EXECUTION, id),
+            (
+                "q1",
+                text(&record["execution"]["steps"][0]["awaitedAnswer"]),
+            ),
+        ])
+    }
+
     /// Runs a step whose worker does not respond in time.
     async fn unanswered(&self) -> Real {
         self.install_desk();
@@ -489,13 +521,32 @@ async fn worker(world: &World) -> mpsc::UnboundedReceiver<Call> {
     let worker = worker.await.unwrap();
     let (calls, called) = mpsc::unbounded_channel();
     tokio::spawn(async move {
-        let take = move |call| {
-            let _ = calls.send(call);
-            std::future::pending()
+        let take = move |call: Call| {
+            let calls = calls.clone();
+            async move {
+                if call.inputs["text"] == "ask" {
+                    worker::ask(
+                        contracts::question::QuestionKind::Elicitation,
+                        json!({}),
+                        Duration::from_mins(1),
+                    )
+                    .await;
+                } else {
+                    let _ = calls.send(call);
+                }
+                std::future::pending().await
+            }
         };
-        worker
-            .serve(WORKSPACE, "desk", take, std::future::pending())
-            .await
+        tokio::join!(
+            worker.serve(WORKSPACE, "desk", take, std::future::pending()),
+            worker.serve_requests(
+                WORKSPACE,
+                "desk",
+                "connections",
+                |request| std::future::ready(crate::stage::accept_any_key(&request).into()),
+                std::future::pending(),
+            ),
+        )
     });
     called
 }

@@ -119,6 +119,10 @@ pub async fn cause(stage: &Stage, around: &mut Around, code: Code) -> Cause {
             OperationName::PrincipalRevoke,
             json!({ "principalId": "nobody" }),
         ),
+        Code::ConnectionFailed => {
+            let input = json!({ "skill": stage.install_personal_tool().await, "hosts": ["both"] });
+            caused("viewer", OperationName::ConnectionAdd, input)
+        }
         Code::PrincipalExists => {
             let input = json!({ "principalId": "viewer", "type": "user", "roles": ["viewer"] });
             caused("admin", OperationName::PrincipalAdd, input)

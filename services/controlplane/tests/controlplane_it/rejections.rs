@@ -81,6 +81,10 @@ pub fn refused(shown: &Shown, operation: OperationName) -> (Request, Code) {
             let request = Request::of("submitter", input).typed(&words);
             (request, Code::ExecutionNotFound)
         }
+        OperationName::QuestionAnswer => {
+            let input = json!({ "executionId": NOBODY, "questionId": "q1" });
+            (Request::of("submitter", input), Code::ExecutionNotFound)
+        }
         OperationName::ExecutionComment => {
             let input = json!({ "executionId": NOBODY, "text": "it is urgent" });
             let words = ["execution", "comment", NOBODY, "it is urgent"];
@@ -226,6 +230,16 @@ pub fn refused(shown: &Shown, operation: OperationName) -> (Request, Code) {
             let input = json!({ "principalId": "viewer" });
             (Request::of("admin", input), Code::PrincipalUnchangeable)
         }
+        OperationName::ConnectionStart => {
+            let input =
+                json!({ "skill": "nothing", "redirectUri": "https://example.com/accounts" });
+            (Request::of("submitter", input), Code::SkillNotFound)
+        }
+        OperationName::ConnectionAdd | OperationName::ConnectionRevoke => (
+            Request::of("submitter", json!({ "skill": "nothing" })),
+            Code::SkillNotFound,
+        ),
+        OperationName::ConnectionList => (Request::of("reporter", json!({})), Code::Forbidden),
         OperationName::PrincipalRevoke
         | OperationName::PrincipalReinstate
         | OperationName::PrincipalGet => {

@@ -263,6 +263,10 @@ pub fn requests_for(side: &Side, about: &Ids, own: &Ids) -> Vec<(&'static str, O
             json!({ "runId": run, "retriedBy": admin }),
         ),
         (Op::ExecutionCorrect, of_step(correction)),
+        (
+            Op::QuestionAnswer,
+            of_execution(json!({ "questionId": "q1" })),
+        ),
         (Op::ExecutionSignal, of_execution(signal)),
         (
             Op::ExecutionComment,
@@ -328,6 +332,7 @@ fn role(operation: Op) -> &'static str {
         | Op::ExecutionStart
         | Op::ExecutionCancel
         | Op::ExecutionSignal
+        | Op::QuestionAnswer
         | Op::ExecutionComment
         | Op::CallAuthorize
         | Op::CallReport
@@ -343,7 +348,11 @@ fn role(operation: Op) -> &'static str {
 
 /// Operations that create an object or do not refer to an existing one. They cannot be tried on objects of the
 /// other workspace.
-pub const NAMES_NOTHING: [Op; 45] = [
+pub const NAMES_NOTHING: [Op; 49] = [
+    Op::ConnectionStart,
+    Op::ConnectionAdd,
+    Op::ConnectionRevoke,
+    Op::ConnectionList,
     Op::ErasureCancel,
     Op::ErasureList,
     Op::RetentionSet,

@@ -16,8 +16,8 @@ use harness::publisher::{self, Publisher};
 pub use harness::requests::installation;
 use serde_json::{Value, json};
 use tempfile::TempDir;
-use testkit::user_client::UserClient;
-use tokio::time::Instant;
+use testkit::user_client::{ReceivedMessage, UserClient};
+use tokio::{sync::mpsc::UnboundedReceiver, time::Instant};
 
 use crate::transports::{Newcomer, PATIENCE, Plane, ROOT, WORKSPACE};
 
@@ -62,6 +62,8 @@ pub struct Stage {
     /// The tokens of steps that will be completed asynchronously, by execution.
     tokens: Arc<Mutex<BTreeMap<String, String>>>,
     _worker: UserClient,
+    /// Keeps the worker's questions open.
+    _follow_ups: UnboundedReceiver<ReceivedMessage>,
     _notices: TempDir,
 }
 
@@ -104,6 +106,11 @@ impl Stage {
         worker
             .respond(&subject, move |headers, call| work(&given, headers, call))
             .await;
+        worker
+            .respond(&format!("{subject}.connections"), |_, request| {
+                accept_any_key(request)
+            })
+            .await;
         let bundle = json!({ "bundle": bundle() });
         plane.admin(OperationName::PolicyActivate, &bundle).await;
         let installation = installation(&manifest("1.0.0"));
@@ -113,6 +120,7 @@ impl Stage {
         Self {
             plane,
             tokens,
+            _follow_ups: worker.listen(&format!("{subject}.q1")).await,
             _worker: worker,
             _notices: folder,
         }
@@ -278,6 +286,14 @@ impl Stage {
         self.report(&self.run_draft(&desk("later"), accepted).await)
     }
 
+    /// Starts a step whose worker sends a question, and returns an answer to it.
+    pub async fn questioned(&self) -> Value {
+        let execution = self
+            .run_draft(&desk("asks"), EventName::QuestionAsked)
+            .await;
+        json!({ "executionId": execution, "questionId": "q1", "response": { "action": "decline" } })
+    }
+
     /// Installs the skill that [`local_call`] uses.
     pub async fn install_local_tools(&self) {
         let mut local = manifest("1.0.0");
@@ -289,6 +305,19 @@ impl Stage {
             .await;
     }
 
+    /// Installs a skill with personal accounts, and returns its key.
+    pub async fn install_personal_tool(&self) -> &'static str {
+        let key = "test.personal";
+        let mut personal = json!(manifest("1.0.0"));
+        personal["skill"]["key"] = json!(key);
+        personal["metadata"]["personalAccounts"] = json!(true);
+        let signed = publisher::signed(&serde_json::from_value(personal).unwrap());
+        self.plane
+            .admin(OperationName::SkillInstall, &installation(&signed))
+            .await;
+        key
+    }
+
     /// Returns a success report for the last attempt that the worker received.
     pub fn report(&self, execution: &str) -> Value {
         let token = self.tokens.lock().unwrap()[execution].clone();
@@ -297,6 +326,20 @@ impl Stage {
             "output": { "done": true },
         })
     }
+}
+
+/// Returns the reply of a bridge whose tool takes personal API keys.
+pub fn accept_any_key(request: &[u8]) -> Vec<u8> {
+    use contracts::connection::{BridgeCommand, BridgeReply, BridgeRequest};
+    let reply = match serde_json::from_slice::<BridgeRequest>(request)
+        .unwrap()
+        .command
+    {
+        BridgeCommand::Start { .. } => BridgeReply::KeyRequired,
+        BridgeCommand::Finish { .. } => BridgeReply::Connected { account: None },
+        BridgeCommand::Delete { .. } => BridgeReply::Deleted,
+    };
+    serde_json::to_vec(&reply).unwrap()
 }
 
 /// Returns the worker's response to a call, which depends on the action.
@@ -315,6 +358,7 @@ fn work(
             let ms = if action == "later" { 3_600_000 } else { 200 };
             json!({ "accepted": { "expiresAfterMs": ms } })
         }
+        "asks" => json!({ "question": { "id": "q1", "kind": "elicitation", "request": {} } }),
         "fail" => json!({
             "error": { "code": "SHUT", "message": "the desk is shut", "retryable": false },
         }),
@@ -398,6 +442,7 @@ pub fn manifest(version: &str) -> SkillManifest {
     let metadata = json!({ "actions": {
         "later": action("read"),
         "briefly": action("read"),
+        "asks": action("read"),
         "fail": action("read"),
         "tell": action("external"),
         "soon": action("external"),

@@ -184,6 +184,7 @@ pub async fn valid(
                 .typed(&["--execution", execution, "--at-least", at_least])
         }
         OperationName::HealthGet => Request::of("admin", json!({})),
+        OperationName::QuestionAnswer => Request::of("submitter", stage.questioned().await),
         OperationName::StepReport => Request::of("reporter", stage.accepted().await),
         OperationName::SkillInstall => {
             let file = shown.file("manifest.json");
@@ -305,6 +306,30 @@ pub async fn valid(
             let id = format!("added-over-{transport:?}");
             Request::of("admin", json!({ "principalId": id }))
         }
+        OperationName::ConnectionStart => {
+            let skill = stage.install_personal_tool().await;
+            Request::of(
+                "submitter",
+                json!({ "skill": skill, "redirectUri": "https://example.com/accounts" }),
+            )
+        }
+        OperationName::ConnectionAdd => {
+            let skill = stage.install_personal_tool().await;
+            Request::of(
+                "submitter",
+                json!({ "skill": skill, "key": "my-own-key", "hosts": ["both"] }),
+            )
+        }
+        OperationName::ConnectionRevoke => {
+            let skill = stage.install_personal_tool().await;
+            let input = json!({ "skill": skill, "key": "my-own-key" });
+            stage
+                .plane
+                .admin(OperationName::ConnectionAdd, &input)
+                .await;
+            Request::of("admin", json!({ "skill": skill }))
+        }
+        OperationName::ConnectionList => Request::of("submitter", json!({})),
         OperationName::PrincipalReinstate => {
             let input = json!({ "principalId": "acme:7f1c" });
             stage

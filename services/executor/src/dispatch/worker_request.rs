@@ -14,6 +14,7 @@ use contracts::{
     canonical::decimal,
     events::executor::EffectOutcome,
     manifest::{ActionDefinition, Effect},
+    requester::REQUESTER_HEADER,
     step_error::StepError,
 };
 use domain::execution::attempt_outcome::Failure;
@@ -27,7 +28,6 @@ use super::{
     Call, CallSuccess, ReplyStatus, broker_unavailable,
     chunks::{ExchangeError, exchange},
     recheck::Resend,
-    reply::parse_reply,
     unreadable_reply,
 };
 
@@ -175,13 +175,16 @@ impl Call {
         let request = self.request(name, timeout, options.dedicated_connection);
         let was_sent = before != PriorRequests::NotSent;
         match exchange(self.host.journal.as_ref(), request).await {
-            Ok(reply) => parse_reply(&reply).map_err(|failure| {
-                if failure.unsent {
-                    unsent_failure(failure, before)
-                } else {
-                    failure
-                }
-            }),
+            Ok(reply) => self
+                .final_reply(name, reply, until)
+                .await
+                .map_err(|failure| {
+                    if failure.unsent {
+                        unsent_failure(failure, before)
+                    } else {
+                        failure
+                    }
+                }),
             Err(ExchangeError::Request(error)) => interpret_no_reply(error, options),
             Err(ExchangeError::Reply(failure)) => Err(failure),
             Err(ExchangeError::NotDelivered(failure)) => Err(Failure {
@@ -231,8 +234,15 @@ impl Call {
                 self.started.execution_id.to_string(),
             ),
             ("Cp-Step".to_owned(), self.started.step_id.to_string()),
-            ("Cp-Accepts".to_owned(), "native, chunks".to_owned()),
+            (
+                "Cp-Accepts".to_owned(),
+                "native, chunks, questions".to_owned(),
+            ),
             ("Cp-Token".to_owned(), self.token.clone()),
+            (
+                REQUESTER_HEADER.to_owned(),
+                json!(self.requester).to_string(),
+            ),
             ("Cp-Reads-Only".to_owned(), self.is_read_only().to_string()),
         ];
         let own = self.context().as_ref().map(span::traceparent);

@@ -3,7 +3,9 @@
 use std::time::Duration;
 
 use contracts::{event::Service, time::Timestamp};
-use domain::execution::waits::{self, HOLD_LIFTED, RemoteAttempt, VOTER_CHANGED, Wait};
+use domain::execution::waits::{
+    self, CONNECTION_CHANGED, HOLD_LIFTED, RemoteAttempt, VOTER_CHANGED, Wait,
+};
 use host::{catalogue::ConfirmedCatalogue, failpoint, processing_error::ProcessingError};
 use journal::timer::Timer;
 use tokio::time::Instant;
@@ -46,7 +48,7 @@ impl Driver<'_> {
         }))
     }
 
-    /// Sets the timers that fire when a hold is lifted or a voter is changed, if those changes matter to the
+    /// Sets the timers that fire when a hold is lifted or a principal is changed, if those changes matter to the
     /// execution. Returns `true` if a timer is new. Because the change may have happened in the meantime, the caller
     /// then decides again, using a catalog confirmed after this call.
     pub(super) async fn await_catalogue_changes(&mut self) -> Result<bool, ProcessingError> {
@@ -55,6 +57,7 @@ impl Driver<'_> {
         let timers = [
             (HOLD_LIFTED, waits::hold_recheck_at(state, now)),
             (VOTER_CHANGED, waits::vote_recheck_at(state, now)),
+            (CONNECTION_CHANGED, waits::connection_recheck_at(state, now)),
         ];
         let mut is_any_new = false;
         for (key, due) in timers {

@@ -30,6 +30,10 @@ fn contradictory_settings_are_rejected() {
         ("url: x, personal: { exchange: {} }", "signIn.issuer"),
         ("url: x, personal: true, sessions: shared", "cannot share"),
         ("url: x, signIn: { tokenUrl: x }", "set both"),
+        (
+            "url: x, signIn: { clientId: a, clientSecret: b }",
+            "signIn.issuer",
+        ),
         ("url: x, signIn: { parameters: { state: x } }", "`state`"),
     ] {
         let text = format!("tools: {{ own: {{ {fields} }} }}");

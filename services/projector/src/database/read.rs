@@ -154,6 +154,7 @@ fn build_requester(
         grants: BTreeSet::new(),
         via: parse_optional(via)?,
         name_since: name_since.map(super::write::unsigned),
+        client: None,
         task: task.map(|id| TaskScope { id, subtask: None }),
     }))
 }

@@ -51,6 +51,7 @@ pub async fn get(api: &Api, principal: &Principal, input: GetInput) -> Result<Ge
         grants: [].into(),
         via: None,
         name_since: entry.name_since,
+        client: None,
     };
     let _permit = api.limiter.acquire(principal).await?;
     Ok(GetOutput {

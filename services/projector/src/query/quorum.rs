@@ -33,6 +33,7 @@ impl<'a> Approvers<'a> {
                 grants: account.permissions.effective_grants.clone(),
                 via: None,
                 name_since: entry.name_since,
+                client: None,
             };
             let may_vote =
                 actor.kind != ActorType::Agent && Grant::ExecutionApprove.is_held_by(&actor);

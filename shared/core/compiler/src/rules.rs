@@ -309,6 +309,11 @@ impl Rules {
         self.0 >= 4
     }
 
+    /// From rules 4, a skill with `personalAccounts` runs only with its user's connection.
+    pub const fn use_personal_accounts(self) -> bool {
+        self.0 >= 4
+    }
+
     /// From rules 4, a hold on a principal also covers the tasks that act for them.
     pub const fn hold_end_users(self) -> bool {
         self.0 >= 4

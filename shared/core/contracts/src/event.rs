@@ -213,6 +213,7 @@ events! {
     StepCorrected(intake::StepCorrected) = "execution.step.corrected", Execution, [Intake];
     StepReopened(intake::StepReopened) = "execution.step.reopened", Execution, [Intake];
     ExecutionSignalled(intake::ExecutionSignalled) = "execution.signalled", Execution, [Intake];
+    QuestionAnswered(intake::QuestionAnswered) = "execution.question.answered", Execution, [Intake];
     ExecutionCommented(intake::ExecutionCommented) = "execution.commented", Execution, [Intake];
     CallerReported(intake::CallerReported) = "execution.caller.reported", Execution, [Intake];
     SkillInstallRequested(intake::SkillInstallRequested) = "skill.install.requested", Skill, [Intake];
@@ -232,6 +233,7 @@ events! {
     PrincipalAdded(principal::PrincipalAdded) = "principal.added", Principal, [Intake];
     PrincipalChanged(principal::PrincipalChanged) = "principal.changed", Principal, [Intake];
     PrincipalTokensChanged(principal::PrincipalTokensChanged) = "principal.tokens.changed", Principal, [Intake];
+    ConnectionChanged(principal::ConnectionChanged) = "principal.connection.changed", Principal, [Intake];
     PrincipalRevoked(principal::PrincipalRevoked) = "principal.revoked", Principal, [Intake];
     TaskOpened(task::TaskOpened) = "task.opened", Task, [Intake];
     TaskContinued(task::TaskContinued) = "task.continued", Task, [Intake];
@@ -261,11 +263,13 @@ events! {
     StepProposed(executor::StepProposed) = "execution.step.proposed", Execution, [Executor];
     StepBlocked(executor::StepBlocked) = "execution.step.blocked", Execution, [Executor];
     VoteLapsed(executor::VoteLapsed) = "execution.vote.lapsed", Execution, [Executor];
+    ConnectionRequested(executor::ConnectionRequested) = "execution.connection.requested", Execution, [Executor];
     StepQueued(executor::StepQueued) = "execution.step.queued", Execution, [Executor];
     BatchStarted(executor::BatchStarted) = "execution.batch.started", Execution, [Executor];
     BatchFinished(executor::BatchFinished) = "execution.batch.finished", Execution, [Executor];
     StepOffered(executor::StepOffered) = "execution.step.offered", Execution, [Executor];
     StepStarted(executor::StepStarted) = "execution.step.started", Execution, [Executor];
+    QuestionAsked(executor::QuestionAsked) = "execution.question.asked", Execution, [Executor];
     StepAccepted(executor::StepAccepted) = "execution.step.accepted", Execution, [Executor];
     StepCompleted(executor::StepCompleted) = "execution.step.completed", Execution, [Executor];
     StepFailed(executor::StepFailed) = "execution.step.failed", Execution, [Executor];
@@ -307,6 +311,7 @@ impl Event {
             Self::StepBlocked(event) => Some(event.catalogue),
             Self::VoteLapsed(event) => Some(event.catalogue),
             Self::StepQueued(event) => Some(event.catalogue),
+            Self::ConnectionRequested(event) => Some(event.catalogue),
             Self::BatchStarted(event) => Some(event.catalogue),
             Self::StepOffered(event) => Some(event.catalogue),
             Self::StepStarted(event) => Some(event.catalogue),

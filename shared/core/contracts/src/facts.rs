@@ -157,6 +157,12 @@ impl Facts {
 }
 
 impl StepFacts {
+    /// Returns the facts about the step's task. For a batch, they are those of its first item.
+    pub fn any_task(&self) -> Option<&TaskFacts> {
+        let of_batch = || Some(&self.batch.as_ref()?.tasks.first()?.facts);
+        self.task.as_deref().or_else(of_batch)
+    }
+
     /// Returns whether the step moves money, according to its effect or its label.
     pub fn moves_money(&self) -> bool {
         self.effect == Effect::Money || self.labels.contains("money")

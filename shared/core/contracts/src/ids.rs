@@ -158,6 +158,8 @@ uuid_id! {
     InstallationId
     /// The ID of a task, which groups the calls of an agent.
     TaskId
+    /// The ID of a user's connection to their own account at a tool. Connecting again creates a new one.
+    ConnectionId
 }
 
 macro_rules! text_id {
@@ -219,8 +221,11 @@ text_id! {
     SkillKey("a valid skill key: use 1 to 200 visible characters, excluding whitespace, `/`, `@` and `#`", 200, "^[^\\s/@#\\u0000-\\u001f\\u007f-\\u009f\\u00ad\\u061c\\u180e\\u200b-\\u200f\\u202a-\\u202e\\u2060-\\u206f\\ufeff\\ufff9-\\ufffb]+$")
         |text| text.chars().all(|c| !c.is_whitespace() && !c.is_control() && !matches!(c, '/' | '@' | '#') && !is_invisible(c));
     /// The name of a skill's action.
-    ActionName("a valid action name: use 1 to 64 letters, digits, `_`, `-` or `.`", 64, "^[A-Za-z0-9._-]+$")
+    ActionName("a valid action name: use 1 to 128 letters, digits, `_`, `-` or `.`", 128, "^[A-Za-z0-9._-]+$")
         |text| text.bytes().all(|b| b.is_ascii_alphanumeric() || matches!(b, b'_' | b'-' | b'.'));
+    /// The ID of a tool's question. The worker chooses it, and receives the answer on a subject that ends with it.
+    QuestionId("a valid question ID: use 1 to 64 letters and digits", 64, "^[A-Za-z0-9]+$")
+        |text| text.bytes().all(|b| b.is_ascii_alphanumeric());
     /// The name of a notification destination, chosen by the operator.
     DestinationName("a valid destination name: use 1 to 63 characters from `a-z`, `0-9` and `-`", 63, "^[a-z0-9-]+$")
         |text| text.bytes().all(|b| matches!(b, b'a'..=b'z' | b'0'..=b'9' | b'-'));

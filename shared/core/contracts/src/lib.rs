@@ -18,6 +18,8 @@
 //! * [`registry`]: a table of all operations, with their grants, errors and capabilities
 //! * [`caller`]: how a principal calls operations over NATS
 //! * [`confirmation`]: an end user's consent to a call, which can replace an approval
+//! * [`connection`]: a user's own account at a tool; [`requester`]: what a worker learns about its caller
+//! * [`question`]: a running tool's request for input
 //! * [`size`], [`object`]: size limits for inputs, results and stored payloads
 //! * [`pointer`](mod@pointer): JSON Pointers; [`truncate`]: length limits for untrusted text
 //! * [`wording`]: helpers for user-facing text; [`masked`]: the placeholder for secrets; [`currency`]: ISO codes
@@ -28,6 +30,7 @@ pub mod caller;
 pub mod canonical;
 pub mod concurrency;
 pub mod confirmation;
+pub mod connection;
 pub mod currency;
 pub mod draft;
 pub mod duration;
@@ -51,8 +54,10 @@ pub mod position;
 pub mod principal;
 pub mod problem;
 pub mod progress;
+pub mod question;
 pub mod record;
 pub mod registry;
+pub mod requester;
 pub mod retention;
 pub mod rule;
 pub mod schedule;

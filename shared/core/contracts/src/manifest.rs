@@ -242,6 +242,9 @@ impl AmountPointer {
 #[derive(Debug, Clone, PartialEq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct SkillMetadata {
+    /// Whether every call runs with its user's own account, and waits until the user has connected one.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub personal_accounts: bool,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub description: Option<String>,
     #[serde(default)]
@@ -346,6 +349,10 @@ pub enum McpListing {
     Tool(Map<String, Value>),
     /// A prompt.
     Prompt(Map<String, Value>),
+    /// The `completion/complete` request.
+    Complete {},
+    /// A subscription to the updates of a resource.
+    Subscribe {},
     /// The `resources/list` request.
     ListResources {},
     /// The `resources/read` request.

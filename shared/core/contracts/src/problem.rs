@@ -247,6 +247,8 @@ codes! {
         "choose a different `principalId`, or issue a new token with `principal.rotate`";
     PrincipalUnchangeable = "PRINCIPAL_UNCHANGEABLE", 409, "the change to the principal is not possible",
         "follow the advice in `detail`, such as editing the principals file instead";
+    ConnectionFailed = "CONNECTION_FAILED", 409, "the account was not connected",
+        "see `detail`, and connect again";
     TaskEnded = "TASK_ENDED", 409, "task has ended",
         "open a new task";
     DeclarationClosed = "DECLARATION_CLOSED", 409, "steps can no longer be declared",

@@ -74,6 +74,8 @@ step_errors! {
     PollInvalid = "POLL_INVALID", NotDone, Permanent;
     /// The step started, but its caller did not run it.
     NotRun = "NOT_RUN", NotDone, Permanent;
+    /// The caller's framework interrupted the tool before its effect. The step is offered to the caller again.
+    CallerInterrupted = "CALLER_INTERRUPTED", NotDone, Transient;
     /// The step required the end user's confirmation, and the user declined or has not given it yet.
     NotConfirmed = "NOT_CONFIRMED", NotDone, Permanent;
 
@@ -90,6 +92,8 @@ step_errors! {
     // The bridge.
     OutputTooLarge = "OUTPUT_TOO_LARGE", Ended, Permanent;
     CredentialsUnavailable = "CREDENTIALS_UNAVAILABLE", NotDone, Transient;
+    /// The user's connection has expired or is unknown to the bridge. The step waits until the user connects again.
+    ConnectionExpired = "CONNECTION_EXPIRED", NotDone, Transient;
     /// Connecting or authenticating took longer than [`crate::hold::START_WINDOW`].
     ToolJustReady = "TOOL_JUST_READY", NotDone, Transient;
     NotServed = "NOT_SERVED", NotDone, Permanent;

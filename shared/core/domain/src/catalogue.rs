@@ -248,6 +248,7 @@ impl Catalogue {
             Event::PrincipalAdded(_)
             | Event::PrincipalChanged(_)
             | Event::PrincipalTokensChanged(_)
+            | Event::ConnectionChanged(_)
             | Event::PrincipalRevoked(_) => {
                 Arc::make_mut(&mut self.principals).apply(sequence, recorded);
             }
@@ -291,6 +292,7 @@ impl Catalogue {
             | Event::StepBlocked(_)
             | Event::VoteLapsed(_)
             | Event::StepQueued(_)
+            | Event::ConnectionRequested(_)
             | Event::BatchStarted(_)
             | Event::BatchFinished(_)
             | Event::StepOffered(_)
@@ -298,6 +300,8 @@ impl Catalogue {
             | Event::SlotsUpdated(_)
             | Event::StepStarted(_)
             | Event::StepAccepted(_)
+            | Event::QuestionAsked(_)
+            | Event::QuestionAnswered(_)
             | Event::StepCompleted(_)
             | Event::StepFailed(_)
             | Event::StepSkipped(_)

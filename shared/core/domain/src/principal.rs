@@ -1,10 +1,12 @@
 //! Principals: the history of one ID, and the decisions about it.
 //!
 //! * [`administrators`]: who can manage users, and for how long
+//! * [`connections`]: a user's own accounts at tools
 //! * [`directory`]: all principals in the catalog, and what their revocation means for work in progress
 //! * [`file`]: recording changes to the principals file
 
 pub mod administrators;
+pub mod connections;
 pub mod directory;
 pub mod file;
 
@@ -15,13 +17,14 @@ use std::{
 
 use contracts::{
     canonical::Digest,
+    connection::Connection,
     event::Event,
     events::{
         RULES_VERSION,
         principal::{PrincipalAdded, PrincipalChanged, PrincipalRevoked, PrincipalTokensChanged},
     },
     facts::{Actor, ActorType},
-    ids::PrincipalId,
+    ids::{PrincipalId, SkillKey},
     operations::principal::{PrincipalSummary, TokenSummary},
     principal::{Permissions, PrincipalSource, StoredToken, TOKENS_MAX},
     record::{Head, RecordedEvent},
@@ -40,6 +43,8 @@ pub struct PrincipalHistory {
     pub revoked: Option<Arc<PrincipalRevoked>>,
     /// The number of times that the ID has been revoked.
     pub revocations: u32,
+    /// The user's own accounts at tools. They end with the user's revocation.
+    pub connections: BTreeMap<SkillKey, Connection>,
     /// Tokens from the principals file that were revoked through the API. They stay invalid even though the file
     /// may still contain them.
     blocked_tokens: BTreeSet<Digest>,
@@ -103,6 +108,7 @@ impl PrincipalHistory {
             (Event::PrincipalAdded(event), latest) => {
                 *latest = Some(Account::of(event));
                 self.revoked = None;
+                self.connections.clear();
             }
             (Event::PrincipalChanged(event), Some(account)) => account.change(&event.permissions),
             (Event::PrincipalTokensChanged(event), Some(account)) => {
@@ -112,7 +118,16 @@ impl PrincipalHistory {
                 let tokens = event.issued.iter().chain(&event.updated);
                 account.tokens.extend(tokens.map(|it| (it.hash, *it)));
             }
+            (Event::ConnectionChanged(event), _) => {
+                match &event.connection {
+                    Some(connection) => self
+                        .connections
+                        .insert(event.skill.clone(), connection.clone()),
+                    None => self.connections.remove(&event.skill),
+                };
+            }
             (Event::PrincipalRevoked(event), latest) => {
+                self.connections.clear();
                 if let Some(account) = latest {
                     let tokens = std::mem::take(&mut account.tokens);
                     if account.source == PrincipalSource::File && event.by.is_some() {

@@ -159,7 +159,9 @@ const fn unmasked_fields(event: EventName) -> &'static [&'static str] {
         EventName::StepReported => &["runId", "attempt", "outcome", "mayHaveBeenDone"],
         EventName::StepAnswered => &["runId", "blockId", "inputsDigest", "confirmed", "channel"],
         EventName::StepClaimed => &["runId", "expiresAt"],
-        EventName::StepOffered => &["runId", "expiresAt", "catalogue"],
+        EventName::StepOffered | EventName::ConnectionRequested => {
+            &["runId", "expiresAt", "catalogue"]
+        }
         EventName::StepResolved => &["runId", "resolution"],
         EventName::CancelRequested | EventName::NoticesSet | EventName::ExecutionCommented => &[],
         EventName::Paused
@@ -207,6 +209,7 @@ const fn unmasked_fields(event: EventName) -> &'static [&'static str] {
             "approver",
             "catalogue",
         ],
+        EventName::ConnectionChanged => &["principalId", "skill"],
         EventName::StepQueued => &["runId", "limit", "catalogue"],
         EventName::BatchStarted => &["runId", "items", "inputsDigest", "catalogue"],
         EventName::BatchFinished => &["runId", "completed", "failed"],
@@ -300,6 +303,8 @@ const fn unmasked_fields(event: EventName) -> &'static [&'static str] {
             "catalogue",
             "factsdigest",
         ],
+        EventName::QuestionAsked => &["questionId", "kind", "expiresAt"],
+        EventName::QuestionAnswered => &["questionId"],
         EventName::StepAccepted => &["runId", "attempt", "expiresAt"],
         EventName::StepCompleted => &["runId", "attempt", "outputDigest"],
         EventName::StepFailed => &[
@@ -334,6 +339,7 @@ pub fn actor(event: &Event) -> Option<&Actor> {
         Event::StepResolved(event) => Some(&event.by),
         Event::StepCorrected(event) => Some(&event.by),
         Event::StepReopened(event) => Some(&event.by),
+        Event::QuestionAnswered(event) => Some(&event.by),
         Event::ExecutionSignalled(event) => Some(&event.by),
         Event::ExecutionCommented(event) => Some(&event.by),
         Event::CallerReported(event) => Some(&event.by),
@@ -353,6 +359,7 @@ pub fn actor(event: &Event) -> Option<&Actor> {
         Event::ScheduleDisabled(event) => Some(&event.by),
         Event::PrincipalAdded(event) => event.by.as_ref(),
         Event::PrincipalChanged(event) => event.by.as_ref(),
+        Event::ConnectionChanged(event) => Some(&event.by),
         Event::PrincipalTokensChanged(event) => event.by.as_ref(),
         Event::PrincipalRevoked(event) => event.by.as_ref(),
         Event::IncidentResolved(event) => Some(&event.by),
@@ -387,11 +394,13 @@ pub fn actor(event: &Event) -> Option<&Actor> {
         | Event::StepCompared(_)
         | Event::VoteLapsed(_)
         | Event::StepQueued(_)
+        | Event::ConnectionRequested(_)
         | Event::BatchStarted(_)
         | Event::BatchFinished(_)
         | Event::StepOffered(_)
         | Event::StepStarted(_)
         | Event::StepAccepted(_)
+        | Event::QuestionAsked(_)
         | Event::StepCompleted(_)
         | Event::StepFailed(_)
         | Event::StepSkipped(_)
@@ -419,11 +428,14 @@ pub fn step_of(event: &Event) -> Option<&StepId> {
         Event::StepBlocked(event) => Some(&event.step_id),
         Event::VoteLapsed(event) => Some(&event.step_id),
         Event::StepQueued(event) => Some(&event.step_id),
+        Event::ConnectionRequested(event) => Some(&event.step_id),
         Event::BatchStarted(event) => Some(&event.step_id),
         Event::BatchFinished(event) => Some(&event.step_id),
         Event::StepOffered(event) => Some(&event.step_id),
         Event::StepClaimed(event) => Some(&event.step_id),
         Event::StepStarted(event) => Some(&event.step_id),
+        Event::QuestionAsked(event) => Some(&event.step_id),
+        Event::QuestionAnswered(event) => Some(&event.step_id),
         Event::StepAccepted(event) => Some(&event.step_id),
         Event::StepCompleted(event) => Some(&event.step_id),
         Event::StepFailed(event) => Some(&event.step_id),
@@ -452,6 +464,7 @@ pub fn step_of(event: &Event) -> Option<&StepId> {
         | Event::PrincipalAdded(_)
         | Event::PrincipalChanged(_)
         | Event::PrincipalTokensChanged(_)
+        | Event::ConnectionChanged(_)
         | Event::PrincipalRevoked(_)
         | Event::NoticesSet(_)
         | Event::NoticeTestRequested(_)

@@ -166,6 +166,7 @@ impl<'a> DryRun<'a> {
         Ok(intake::claim(
             known,
             TOKEN_HASH,
+            None,
             known.requester(),
             self.now,
         )?)

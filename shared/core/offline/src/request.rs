@@ -84,6 +84,7 @@ impl Requester {
                 .collect(),
             via: None,
             name_since: None,
+            client: None,
             task: None,
         })
     }

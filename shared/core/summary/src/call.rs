@@ -61,6 +61,10 @@ pub fn summarize(
         title,
         outcome,
         outcome_text: described.text,
+        account: step
+            .connection
+            .as_ref()
+            .map(contracts::connection::UsedConnection::describe),
         at: described.at.or(since).unwrap_or(sources.record.updated_at),
         step_id: Some(step.id.clone()),
         tool: Some(format!("{}/{}", step.uses.key, step.action)),

@@ -164,6 +164,7 @@ fn without_plan(sources: Sources<'_>, explanations: &[Explained]) -> CallSummary
         confirmation: None,
         question: None,
         end_user: None,
+        account: None,
         next: next.and_then(|it| next::of_explanation(sources, it)),
         items: None,
         item_of: None,

@@ -90,6 +90,7 @@ fn describe(code: &str) -> (&'static str, Message) {
         E::PollPending | E::PollExhausted => ("The result has not met its condition", Omit),
         E::PollInvalid => ("The condition on the result could not be evaluated", Omit),
         E::NotRun => ("The call was allowed, but the agent did not run it", Omit),
+        E::CallerInterrupted => ("The agent paused the call before it took effect", Omit),
         E::NotConfirmed => ("The end user did not confirm the call", Omit),
         E::HandlerError | E::ToolFailed | E::ApiFailed => ("The tool reported an error", Quote),
         E::WorkerBusy | E::ToolJustReady | E::ToolBusy | E::ToolOccupied | E::ApiBusy => {
@@ -97,12 +98,10 @@ fn describe(code: &str) -> (&'static str, Message) {
         }
         E::InvalidRequest | E::InvalidInputs | E::InvalidInput => ("The inputs are invalid", Quote),
         E::CredentialsUnavailable => ("The tool's credentials are not available", Omit),
+        E::ConnectionExpired => ("The user must connect their account again", Omit),
         E::ToolUnauthorized => ("The tool did not accept its credentials", Omit),
         E::ToolUnreachable | E::ApiUnreachable => ("The tool could not be reached", Omit),
-        E::ToolAsks => (
-            "The tool needs more input, which a call cannot provide",
-            Omit,
-        ),
+        E::ToolAsks => ("The tool needs input that it did not receive", Omit),
         E::ToolChanged => ("The tool has changed since it was reviewed", Omit),
         E::ToolRefused | E::ApiRefused => ("The tool declined the call", Quote),
         E::ApiRedirects => ("The tool redirected the call to another address", Omit),

@@ -12,6 +12,7 @@
 //! * [`wake`], [`processing_error`]: messages that trigger processing of an aggregate, and errors in handling them
 //! * [`incident`]: failures that need an operator's attention
 //! * [`invariant`]: contains a panic within the work on one aggregate
+//! * [`bridges`]: requests about users' credentials
 //! * [`access`]: writes the access log
 //! * [`clock`], [`health`]: time, randomness and readiness
 //! * [`failpoint`]: points at which a test can kill the process or break an invariant
@@ -19,6 +20,7 @@
 pub mod access;
 pub mod aggregate;
 pub mod aggregate_cache;
+pub mod bridges;
 pub mod catalogue;
 pub mod clock;
 pub mod engine;

@@ -176,6 +176,11 @@ pub fn for_service(
         }));
         // Intake stores rejected messages and deletes inbox messages that clients cannot parse.
         publish.push("cp.refused.>".to_owned());
+        // Intake passes a user's sign-in to the tool's bridge. It cannot call the tool.
+        publish.push(format!(
+            "{SKILL_ROOT}.*.*.{}",
+            contracts::connection::SUBJECT_TOKEN
+        ));
         let consumer = name(service, Purpose::Inbox);
         for stream in inboxes.iter().map(inbox) {
             publish.extend([

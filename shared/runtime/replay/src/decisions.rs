@@ -45,6 +45,7 @@ pub fn derive(
         Event::StepJudged(event) => derive_verdict(state, recorded, Some(event.catalogue), context),
         Event::StepCompleted(event) => executor::derive_completed(state, event, recorded, context),
         Event::StepFailed(event) => executor::derive_failed(state, event, recorded, context),
+        Event::QuestionAsked(event) => executor::derive_question(state, event, recorded),
         Event::StepAccepted(event) => executor::derive_accepted(state, event, recorded),
         Event::ExecutionStarted(_)
         | Event::ExecutionHeld(_)
@@ -52,6 +53,7 @@ pub fn derive(
         | Event::StepBlocked(_)
         | Event::VoteLapsed(_)
         | Event::StepQueued(_)
+        | Event::ConnectionRequested(_)
         | Event::BatchStarted(_)
         | Event::BatchFinished(_)
         | Event::StepOffered(_)

@@ -14,8 +14,9 @@ use compiler::{
 use contracts::{
     canonical::Digest,
     event::Event,
-    events::executor::{StepAccepted, StepCompleted, StepFailed},
+    events::executor::{QuestionAsked, StepAccepted, StepCompleted, StepFailed},
     ids::{EventId, Incarnation, StepId},
+    question::WorkerQuestion,
     record::RecordedEvent,
 };
 use domain::{
@@ -58,6 +59,7 @@ fn recorded_catalogue(event: &Event) -> Option<u64> {
         Event::StepBlocked(event) => Some(event.catalogue),
         Event::VoteLapsed(event) => Some(event.catalogue),
         Event::StepQueued(event) => Some(event.catalogue),
+        Event::ConnectionRequested(event) => Some(event.catalogue),
         Event::BatchStarted(event) => Some(event.catalogue),
         Event::StepOffered(event) => Some(event.catalogue),
         Event::StepStarted(event) => Some(event.catalogue),
@@ -277,6 +279,31 @@ pub fn derive_accepted(
         Ok(event) => Derivation::Input(DifferenceKind::Outcome, event),
         Err(reason) => rejected_outcome(reason),
     }
+}
+
+/// Re-derives a tool's question, whose content only the worker knows.
+pub fn derive_question(
+    state: &Execution,
+    event: &QuestionAsked,
+    recorded: &RecordedEvent,
+) -> Derivation {
+    let question = WorkerQuestion {
+        id: event.question_id.clone(),
+        kind: event.kind,
+        request: event.request.clone(),
+    };
+    let asked = state.valid_state().and_then(|known| {
+        domain::execution::questions::ask(
+            known,
+            &event.step_id,
+            event.attempt,
+            &question,
+            recorded.time(),
+        )
+    });
+    asked.map_or_else(Derivation::no_decision, |it| {
+        Derivation::Input(DifferenceKind::Outcome, it)
+    })
 }
 
 fn finish_attempt(

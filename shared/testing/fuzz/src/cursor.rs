@@ -154,6 +154,7 @@ fn principal_with(grants: &[Grant]) -> Principal {
             task: None,
             via: None,
             name_since: None,
+            client: None,
             kind: ActorType::User,
             id: "someone".parse().unwrap(),
             grants: grants.iter().map(Grant::to_string).collect(),

@@ -221,7 +221,11 @@ const COMMANDS: [&str; 14] = [
 ];
 
 /// Events that no service emits yet, or that the simulation never causes.
-const UNREACHABLE_EVENTS: [EventName; 8] = [
+const UNREACHABLE_EVENTS: [EventName; 12] = [
+    EventName::QuestionAsked,
+    EventName::QuestionAnswered,
+    EventName::ConnectionChanged,
+    EventName::ConnectionRequested,
     EventName::StepCompared,
     EventName::StepOffered,
     EventName::StepClaimed,

@@ -50,7 +50,7 @@ pub const DEFERRED_STEP: &str = "later";
 pub const REQUESTED_VALUE: &str = "order-7";
 
 /// The folder that the request of every task names.
-pub const REQUESTED_FOLDER: &str = "/work/reports/";
+pub const REQUESTED_FOLDER: &str = "/files/reports/";
 
 /// The person that every task acts for.
 pub const END_USER: Person = Person::Heidi;

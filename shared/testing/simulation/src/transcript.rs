@@ -183,6 +183,8 @@ fn describe_payload(event: &Event) -> String {
         Event::StepCorrected(e) => by(&e.by, format!("corrects `{}`", e.step_id)),
         Event::StepReopened(e) => by(&e.by, format!("reopens `{}`", e.step_id)),
         Event::ExecutionSignalled(e) => by(&e.by, format!("sends the signal `{}`", e.name)),
+        Event::QuestionAsked(e) => format!("`{}` requests input", e.step_id),
+        Event::QuestionAnswered(e) => by(&e.by, format!("answers `{}`", e.step_id)),
         Event::ExecutionCommented(e) => by(&e.by, format!("comments: {}", e.text)),
         Event::CallerReported(e) => by(&e.by, format!("reports: {:?}", e.state)),
         Event::StepCompared(e) => format!("`{}` is compared with other requests", e.step_id),
@@ -230,6 +232,8 @@ fn describe_payload(event: &Event) -> String {
             "batch `{}` finishes with {} failed items",
             e.step_id, e.failed
         ),
+        Event::ConnectionChanged(e) => format!("a connection of {} changes", e.principal_id),
+        Event::ConnectionRequested(e) => format!("`{}` waits for a connection", e.step_id),
         Event::StepQueued(e) => format!("`{}` is queued for {}", e.step_id, e.limit.of),
         Event::StepOffered(e) => format!("`{}` is offered to its caller", e.step_id),
         Event::StepClaimed(e) => by(&e.by, format!("claims `{}`", e.step_id)),

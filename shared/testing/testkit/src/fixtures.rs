@@ -21,6 +21,7 @@ pub fn actor(id: &str, grants: &[&str]) -> Actor {
         task: None,
         via: None,
         name_since: None,
+        client: None,
         kind: ActorType::User,
         id: id.parse().unwrap(),
         grants: grants.iter().map(|grant| (*grant).to_owned()).collect(),

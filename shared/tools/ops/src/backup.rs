@@ -5,6 +5,7 @@
 //! intents and the access log. It does not contain passwords, tokens, keys, the list of principals, or service settings.
 
 mod append;
+mod connections;
 pub mod executions;
 pub mod restore;
 pub mod retention;

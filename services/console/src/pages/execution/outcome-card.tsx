@@ -42,6 +42,11 @@ export function OutcomeCard({ record, summary, calls, linked, stepId, refresh }:
             )}
           </CallReason>
         )}
+        {!showsApproval && call.account && (
+          <p>
+            With <UntrustedText text={call.account} />
+          </p>
+        )}
         {linked && needsReason(summary) && (
           <p>
             In the same request:{' '}

@@ -293,6 +293,9 @@ pub fn authorize_input(
         // Without this file, the default policy would allow every read.
         policy_file: Some(POLICY_FILE.to_owned()),
         confirmation: None,
+        call_id: None,
+        resume: None,
+        claim: None,
     })
 }
 

@@ -7,10 +7,12 @@ use serde_json::{Map, Value};
 use crate::{
     canonical::Digest,
     concurrency::{ConcurrencyLimit, SlotHolder},
+    connection::{ConnectionNeed, UsedConnection},
     facts::ApprovalRule,
     hold::HeldSteps,
-    ids::{BlockId, ExecutionId, Incarnation, Pin, PlanId, PrincipalId, RunId, StepId},
+    ids::{BlockId, ExecutionId, Incarnation, Pin, PlanId, PrincipalId, QuestionId, RunId, StepId},
     plan::{Finding, Mode},
+    question::QuestionKind,
     time::Timestamp,
 };
 
@@ -52,6 +54,9 @@ payload! {
         /// The item whose verdict requires the approval, if the step is a batch that has already started.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         item: Option<StepId>,
+        /// The personal account that the votes cover.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        connection: Option<UsedConnection>,
         expires_at: Timestamp,
         catalogue: u64,
         #[serde(rename = "factsdigest")]
@@ -93,6 +98,17 @@ payload! {
         step_id: StepId,
         limit: ConcurrencyLimit,
         queued_at: Timestamp,
+        catalogue: u64,
+    }
+
+    /// A step runs with its user's own account, and is waiting for the user to connect it or to allow a host.
+    ConnectionRequested {
+        execution_id: ExecutionId,
+        run_id: RunId,
+        step_id: StepId,
+        need: ConnectionNeed,
+        requested_at: Timestamp,
+        expires_at: Timestamp,
         catalogue: u64,
     }
 
@@ -141,9 +157,26 @@ payload! {
         /// The approval request of the batch whose votes authorize this item.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         batch_approval: Option<BlockId>,
+        /// The personal account whose credential the call uses.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        connection: Option<UsedConnection>,
         catalogue: u64,
         #[serde(rename = "factsdigest")]
         facts_digest: Digest,
+    }
+
+    /// The tool of a running step requested input from the requester.
+    QuestionAsked {
+        execution_id: ExecutionId,
+        run_id: RunId,
+        step_id: StepId,
+        attempt: u32,
+        question_id: QuestionId,
+        kind: QuestionKind,
+        request: Value,
+        asked_at: Timestamp,
+        /// Equals `askedAt` if nobody can answer, for example in a scheduled run.
+        expires_at: Timestamp,
     }
 
     /// The skill accepted the step and will complete it asynchronously.

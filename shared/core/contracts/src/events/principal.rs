@@ -2,8 +2,9 @@
 
 use crate::{
     canonical::Digest,
+    connection::Connection,
     facts::{Actor, ActorType},
-    ids::PrincipalId,
+    ids::{PrincipalId, SkillKey},
     principal::{Permissions, PrincipalSource, StoredToken},
     time::Timestamp,
 };
@@ -44,6 +45,17 @@ payload! {
         revoked: Vec<Digest>,
         #[serde(default, skip_serializing_if = "Option::is_none")]
         by: Option<Actor>,
+        changed_at: Timestamp,
+    }
+
+    /// A user connected or revoked their own account at a tool, or changed which hosts may use it.
+    ConnectionChanged {
+        principal_id: PrincipalId,
+        skill: SkillKey,
+        /// Absent if the connection was revoked.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        connection: Option<Connection>,
+        by: Actor,
         changed_at: Timestamp,
     }
 

@@ -25,6 +25,10 @@ pub struct Actor {
     /// Present if the actor used a task token. `id` is then the agent, and `via` is the host that opened the task.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub task: Option<TaskScope>,
+    /// Present if the user `id` signed in to an MCP client: the client's name for itself. The actor is then an agent
+    /// that acts for that user.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub client: Option<String>,
 }
 
 impl Actor {
@@ -57,6 +61,11 @@ impl Actor {
             return &self.id;
         }
         self.via.as_ref().unwrap_or(&self.id)
+    }
+
+    /// Returns whether this is a user in person, and not a client, agent or host that acts for one.
+    pub fn is_user_in_person(&self) -> bool {
+        self.kind == ActorType::User && self.via.is_none() && self.client.is_none()
     }
 
     /// Returns `id` if another principal acted on its behalf.

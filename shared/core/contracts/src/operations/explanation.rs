@@ -53,6 +53,8 @@ pub enum Standing {
     Paused,
     /// A hold covers the execution.
     Held,
+    /// A step is waiting for its user to connect their account.
+    Connection,
     /// The execution is waiting for approval.
     Approval,
     /// The execution is waiting for a draft from an external planner.

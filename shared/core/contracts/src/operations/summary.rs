@@ -29,6 +29,8 @@ message! {
         step_id: StepId,
         /// The action, as `skill.key/action`.
         tool: String,
+        /// The personal account with which the call runs, in words.
+        account: String,
         effect: Effect,
         /// The money that the call moves or would have moved. For a batch, the total of the items that were not dropped.
         amount: Amount,

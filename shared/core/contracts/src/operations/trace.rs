@@ -64,6 +64,9 @@ message! {
         /// Differences between the output and the action's output schema.
         #[schemars(extend("x-pii" = true))]
         deviations: Vec<crate::plan::Finding>,
+        /// The tool's questions and their answers, oldest first.
+        #[schemars(extend("x-pii" = true))]
+        questions: Vec<crate::question::ToolQuestion>,
     }
 
     /// An event in a trace.
@@ -147,12 +150,15 @@ impl Stage {
             | EventName::StepCorrected
             | EventName::StepReopened
             | EventName::StepQueued
+            | EventName::ConnectionRequested
             | EventName::BatchStarted
             | EventName::BatchFinished
             | EventName::StepOffered
             | EventName::StepClaimed
             | EventName::StepStarted
             | EventName::StepAccepted
+            | EventName::QuestionAsked
+            | EventName::QuestionAnswered
             | EventName::StepCompleted
             | EventName::StepFailed
             | EventName::StepSkipped
@@ -171,6 +177,7 @@ impl Stage {
             | EventName::PrincipalAdded
             | EventName::PrincipalChanged
             | EventName::PrincipalTokensChanged
+            | EventName::ConnectionChanged
             | EventName::PrincipalRevoked
             | EventName::NoticesSet
             | EventName::NoticeTestRequested

@@ -12,10 +12,11 @@ pub const PREFIX: &str = "/v1/";
 
 /// The pages of the web console. The projector serves the same document for each, and its script renders the page
 /// for the path.
-pub const PAGES: [&str; 17] = [
+pub const PAGES: [&str; 18] = [
     "/",
     "/setup",
     "/agents",
+    crate::connection::PAGE,
     "/overview",
     "/admin",
     "/executions",

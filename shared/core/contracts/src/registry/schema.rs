@@ -88,9 +88,11 @@ fn required_by_reference(event: EventName) -> Option<&'static [&'static str]> {
         | EventName::PrincipalAdded
         | EventName::PrincipalChanged
         | EventName::PrincipalTokensChanged
+        | EventName::ConnectionChanged
         | EventName::PrincipalRevoked
         | EventName::VoteLapsed
         | EventName::StepQueued
+        | EventName::ConnectionRequested
         | EventName::BatchStarted
         | EventName::BatchFinished
         | EventName::StepOffered
@@ -114,6 +116,8 @@ fn required_by_reference(event: EventName) -> Option<&'static [&'static str]> {
         | EventName::ExecutionHeld
         | EventName::StepProposed
         | EventName::StepAccepted
+        | EventName::QuestionAsked
+        | EventName::QuestionAnswered
         | EventName::StepFailed
         | EventName::StepSkipped
         | EventName::StepCompensated

@@ -21,6 +21,7 @@ fn actor(kind: ActorType, grants: &[Grant]) -> Actor {
         task: None,
         via: None,
         name_since: None,
+        client: None,
         kind,
         id: "ada".parse().unwrap(),
         grants: grants.iter().map(Grant::to_string).collect(),

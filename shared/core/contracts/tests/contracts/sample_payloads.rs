@@ -72,6 +72,8 @@ fn fields(event: EventName) -> Value {
         | EventName::StepReopened
         | EventName::ExecutionSignalled
         | EventName::ExecutionCommented
+        | EventName::QuestionAsked
+        | EventName::QuestionAnswered
         | EventName::StepCompared
         | EventName::CallerReported => interventions(event),
         EventName::SkillInstallRequested
@@ -100,6 +102,7 @@ fn fields(event: EventName) -> Value {
         EventName::PrincipalAdded
         | EventName::PrincipalChanged
         | EventName::PrincipalTokensChanged
+        | EventName::ConnectionChanged
         | EventName::PrincipalRevoked => principals(event),
         EventName::StepOffered => {
             of_step(json!({ "offeredAt": AT, "expiresAt": AT, "turnUntil": AT, "catalogue": 17 }))
@@ -115,6 +118,10 @@ fn fields(event: EventName) -> Value {
         EventName::BatchFinished => {
             of_step(json!({ "completed": 2, "failed": 1, "finishedAt": AT }))
         }
+        EventName::ConnectionRequested => of_step(json!({
+            "need": { "user": "ada@example.org", "skill": "support.desk", "mustConnect": true, "hosts": ["portal"] },
+            "requestedAt": AT, "expiresAt": AT, "catalogue": 17,
+        })),
         EventName::StepQueued => of_step(json!({
             "limit": { "of": "support.desk", "max": 2 }, "queuedAt": AT, "catalogue": 17,
         })),
@@ -329,6 +336,13 @@ fn interventions(event: EventName) -> Value {
             "data": { "door": 7 },
             "by": ada(),
             "signalledAt": AT,
+        })),
+        EventName::QuestionAsked => of_step(json!({
+            "attempt": 2, "questionId": "q1", "kind": "elicitation", "request": { "message": "Which room?" },
+            "askedAt": AT, "expiresAt": LATER,
+        })),
+        EventName::QuestionAnswered => of_step(json!({
+            "questionId": "q1", "response": { "action": "decline" }, "by": ada(), "answeredAt": AT,
         })),
         EventName::ExecutionCommented => of_execution(json!({
             "text": "the customer called again",
@@ -609,6 +623,13 @@ fn principals(event: EventName) -> Value {
             "declaredAt": AT,
         }),
         EventName::PrincipalChanged => json!({ "permissions": permissions, "changedAt": AT }),
+        EventName::ConnectionChanged => json!({
+            "skill": "support.desk", "changedAt": AT,
+            "connection": {
+                "id": "0193a4c2-7d10-7c3e-8a51-6f2b9e0d4c17", "account": "ada@example.org",
+                "hosts": [{ "id": "portal", "nameSince": 9 }], "connectedAt": AT,
+            },
+        }),
         EventName::PrincipalTokensChanged => json!({
             "issued": [token("third")], "updated": [token("second")], "revoked": [digest(&json!("first"))],
             "changedAt": AT,

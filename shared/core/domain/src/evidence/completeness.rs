@@ -6,9 +6,11 @@
 
 use std::collections::BTreeSet;
 
+use compiler::rules::Rules;
 use contracts::{
     canonical::Digest,
     event::Event,
+    facts::StepFacts,
     ids::{ExecutionId, PrincipalId, WorkspaceId},
     record::RecordedEvent,
     subject::{AggregateId, AggregateKind},
@@ -110,10 +112,29 @@ impl CatalogueBound {
         } else if let Event::ExecutionApproved(vote) = &event.event {
             self.principals.extend(vote.by.names().cloned());
         }
+        self.principals.extend(account_principals(&event.event));
     }
 
     /// Returns whether a catalog event is part of the evidence. `time` is `None` for an unreadable event.
     pub fn includes(&self, sequence: u64, time: Option<Timestamp>) -> bool {
         sequence <= self.sequence || time.is_some_and(|time| time <= self.until)
+    }
+}
+
+/// Returns the principals, other than the requester, whose histories decide with which account a step runs.
+#[expect(
+    clippy::wildcard_enum_match_arm,
+    reason = "no other event names an end user or a drafter"
+)]
+fn account_principals(event: &Event) -> Vec<PrincipalId> {
+    let applies = |rules| Rules::recorded(rules).use_personal_accounts();
+    let end_user = |facts: &StepFacts| facts.any_task()?.end_user.as_ref()?.trim().parse().ok();
+    match event {
+        Event::PlanDrafted(it) if applies(it.rules) => it.by.names().cloned().collect(),
+        Event::PlanVerified(it) if applies(it.rules) => {
+            it.facts.steps.values().filter_map(end_user).collect()
+        }
+        Event::StepJudged(it) if applies(it.rules) => end_user(&it.facts).into_iter().collect(),
+        _ => Vec::new(),
     }
 }

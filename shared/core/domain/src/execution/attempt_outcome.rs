@@ -20,6 +20,7 @@ use contracts::{
 use serde_json::Value;
 
 use super::{
+    intake::is_interruption,
     state::{Execution, ExecutionState, Run, Stage},
     step::{Step, StepState, idempotency_key},
 };
@@ -453,7 +454,11 @@ pub(super) fn failed(
     // Once the wait for a tool has expired, the failure counts like any other.
     let awaits_tool = failure.unsent && failure.unavailable.is_some() && poll_at.is_some();
     let awaits_worker = failure.unsent && failure.unavailable.is_none();
-    let unsent = (awaits_tool || awaits_worker) && known.rules.wait_for_workers();
+    // The next decision asks the user to connect again.
+    let awaits_user = state.connection.is_some()
+        && failure.code == StepError::ConnectionExpired.as_str()
+        && failure.outcome == EffectOutcome::NotDone;
+    let unsent = (awaits_tool || awaits_worker || awaits_user) && known.rules.wait_for_workers();
     // Once the execution has reached its event limit, each compensation step gets only one attempt.
     let is_full = step.undoes.is_some() && known.head.version >= known.events_max();
     let retryable = failure.retryable || super::polling::retries(known, step, &failure.code);
@@ -464,6 +469,10 @@ pub(super) fn failed(
     {
         // Another attempt requires operator confirmation.
         None
+    } else if awaits_user
+        || (step.runs_in_caller && is_interruption(&failure.code, failure.retryable))
+    {
+        Some(now)
     } else if unsent {
         poll_at
     } else {

@@ -8,9 +8,10 @@ use contracts::{
     ids::{PrincipalId, StepId},
     plan::{Mode, RiskTier},
     registry::Grant,
+    task::TaskFacts,
 };
 
-use super::{EffectiveStep, state::ExecutionState};
+use super::{EffectiveStep, state::ExecutionState, step::Step};
 use crate::catalogue::Catalogue;
 
 impl ExecutionState {
@@ -23,11 +24,17 @@ impl ExecutionState {
 
     /// Returns the person that the execution's task acts for, if that name could be a principal's.
     pub(super) fn end_user(&self) -> Option<PrincipalId> {
+        self.end_user_name(None)?.parse().ok()
+    }
+
+    /// Returns the host's name for that person, from the verdict on the plan or else on `step`.
+    pub(super) fn end_user_name<'a>(&'a self, step: Option<&'a Step>) -> Option<&'a str> {
         self.requester().task?;
         // All steps belong to one task, but the verdict on a whole batch has no facts about it.
         let mut steps = self.evaluated_plan()?.verdict.facts.steps.values();
-        let task = steps.find_map(|it| it.task.as_ref())?;
-        task.end_user.as_ref()?.trim().parse().ok()
+        let task = steps.find_map(|it| it.task.as_deref());
+        let task = task.or_else(|| step?.task_facts())?;
+        task.end_user.as_deref().map(str::trim)
     }
 
     /// Returns who can ask the end user about a step that is about to be blocked. The user is asked only once, and only
@@ -64,6 +71,13 @@ impl ExecutionState {
             grants: &drafter.grants - &lost,
             ..drafter.clone()
         }))
+    }
+}
+
+impl Step {
+    /// Returns the facts about the task in the step's own verdict.
+    pub(super) fn task_facts(&self) -> Option<&TaskFacts> {
+        self.evaluation.as_ref()?.event.facts.any_task()
     }
 }
 

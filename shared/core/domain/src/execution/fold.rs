@@ -8,6 +8,7 @@
 //! * [`failures`]: whether a failed step stops the run
 //! * [`batches`]: the start and end of a batch
 //! * [`offers`]: steps that wait for their caller
+//! * [`questions`]: a tool's questions and their answers
 //! * [`votes`]: approval requests and votes
 //! * [`interventions`]: resolutions, corrections and retries
 
@@ -18,6 +19,7 @@ mod invariants;
 mod legal;
 mod offers;
 mod planning;
+mod questions;
 mod steps;
 mod votes;
 
@@ -171,12 +173,15 @@ fn apply(known: &mut ExecutionState, recorded: &RecordedEvent) -> FoldResult {
         Event::StepAnswered(event) => votes::answered(known, recorded, event),
         Event::StepCompared(event) => votes::compared(known, event),
         Event::VoteLapsed(event) => votes::vote_lapsed(known, event),
+        Event::ConnectionRequested(event) => steps::connection_requested(known, event),
         Event::StepQueued(event) => steps::queued(known, event),
         Event::BatchStarted(event) => batches::started(known, event),
         Event::BatchFinished(event) => batches::finished(known, event),
         Event::StepOffered(event) => offers::offered(known, event),
         Event::StepClaimed(event) => offers::claimed(known, event),
         Event::StepStarted(event) => steps::started(known, recorded, event),
+        Event::QuestionAsked(event) => questions::asked(known, event),
+        Event::QuestionAnswered(event) => questions::answered(known, event),
         Event::StepAccepted(event) => steps::accepted(known, event),
         Event::StepReported(event) => steps::reported(known, event),
         Event::StepResolved(event) => interventions::resolved(known, event),
@@ -221,6 +226,7 @@ fn apply(known: &mut ExecutionState, recorded: &RecordedEvent) -> FoldResult {
         | Event::PrincipalAdded(_)
         | Event::PrincipalChanged(_)
         | Event::PrincipalTokensChanged(_)
+        | Event::ConnectionChanged(_)
         | Event::PrincipalRevoked(_)
         | Event::NoticesSet(_)
         | Event::NoticeTestRequested(_)

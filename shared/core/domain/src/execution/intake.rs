@@ -49,7 +49,10 @@ pub use self::{
     caller::{
         JOIN_WINDOW_MS, is_joinable, overlapped_call, repeated_call, repetition_id, report_caller,
     },
-    calls::{CLAIM_MS, CallProgress, call_progress, caller_step, claim},
+    calls::{
+        CLAIM_MS, CallProgress, Resumption, call_progress, caller_step, claim, is_interrupted,
+        is_interruption, resumption,
+    },
     control::{
         RESTORE_ACTOR, Retry, cancel, cancel_run, last_run, pause, resume, retried_compensations,
         retry, retry_from, retry_in_bulk, unresolved_steps,

@@ -9,8 +9,9 @@ use compiler::binding::StepResult;
 use contracts::{
     canonical::Digest,
     concurrency::Queued,
+    connection::UsedConnection,
     events::{
-        executor::{EffectOutcome, StepFailed, StepOffered, VoteLapsed},
+        executor::{ConnectionRequested, EffectOutcome, StepFailed, StepOffered, VoteLapsed},
         intake::{
             ReportedOutcome, Resolution, StepClaimed, StepCorrected, StepReported, StepResolved,
         },
@@ -121,8 +122,14 @@ pub struct Step {
     pub held: Option<Arc<Hold>>,
     /// Set if the step had to wait for a concurrency limit at the executor's last check.
     pub queued: Option<Queued>,
+    /// Set if the step had to wait for its user's account at the executor's last check.
+    pub connection_request: Option<Arc<ConnectionRequested>>,
+    /// The personal account of the last attempt.
+    pub connection: Option<UsedConnection>,
     /// Set from when the step is offered to its caller until it starts, or has to wait for something else.
     pub offer: Option<Offer>,
+    /// The `call_digest` of the claim that the last attempt started under.
+    pub call_digest: Option<Digest>,
     /// Whether a known outcome was reported for the last attempt, even if the report has since been processed.
     pub was_reported: bool,
     /// The last resolution of the step.
@@ -217,6 +224,8 @@ pub struct Attempt {
     pub timeout_at: Timestamp,
     pub inputs_digest: Digest,
     pub token_hash: Digest,
+    /// The tool's latest question.
+    pub question: Option<Box<super::questions::Question>>,
 }
 
 /// A step-level verdict, for specific inputs under a specific policy.
@@ -368,7 +377,10 @@ impl Step {
             awaits_worker_since: None,
             held: None,
             queued: None,
+            connection_request: None,
+            connection: None,
             offer: None,
+            call_digest: None,
             was_reported: false,
             resolved: None,
             resolved_during: None,
@@ -413,15 +425,16 @@ impl Step {
         self.offer.as_ref()
     }
 
-    /// Returns whether the step is waiting for a hold or a slot, in which case its own retry time has passed.
+    /// Returns whether the step is waiting for a hold, a slot or an account, in which case its own retry time has passed.
     pub fn is_delayed(&self) -> bool {
-        self.held.is_some() || self.queued.is_some()
+        self.held.is_some() || self.queued.is_some() || self.connection_request.is_some()
     }
 
-    /// Forgets the hold or limit that the step was waiting for.
+    /// Forgets the hold, limit or account that the step was waiting for.
     pub(super) fn clear_delay(&mut self) {
         self.held = None;
         self.queued = None;
+        self.connection_request = None;
     }
 
     /// Returns whether the step is waiting for its first or next attempt, and not for a verdict.

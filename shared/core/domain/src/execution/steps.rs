@@ -2,6 +2,7 @@
 //!
 //! * [`permission`]: whether policy and approvers allow the step to start
 //! * [`batches`]: when a batch starts and finishes
+//! * [`connecting`]: whether the step waits for its user's account
 //! * [`waiting`]: steps that only wait for a time or a signal
 //! * [`in_flight`]: what happens to an attempt that has started
 //! * [`lapsing`]: whether a vote no longer counts
@@ -11,6 +12,7 @@
 //! * [`warnings`]: the warnings shown to its approvers
 
 mod batches;
+mod connecting;
 mod in_flight;
 mod lapsing;
 mod offering;
@@ -261,6 +263,18 @@ fn try_start(
         let read = Some(read);
         return Transition::Stop(StopReason { read, ..reason });
     }
+    start_if_permitted(known, run, (step, state), (skill, inputs), read, context)
+}
+
+/// Returns the next transition of a ready step with valid inputs.
+fn start_if_permitted(
+    known: &ExecutionState,
+    run: &Run,
+    (step, state): (&PlanStep, &Step),
+    (skill, inputs): (&InstalledSkill, Value),
+    read: CatalogueReadSet,
+    context: &Context<'_>,
+) -> Transition {
     let inputs_digest = known.rules.inputs_digest(&inputs);
     let run_id = run.id(known.id);
     let basis = permission::Basis {
@@ -268,7 +282,13 @@ fn try_start(
         facts_changed_at: facts_changed_at(known, step, context),
         needs_approvers: run.needs_approvers(step, known.rules),
     };
-    let event = match permission::evaluate(run, step, state, inputs_digest, basis, context.now) {
+    let permission = permission::evaluate(run, step, state, inputs_digest, basis, context.now);
+    if let Some(wait) =
+        connecting::wait_for_account((known, run), (step, state), &permission, &read, context)
+    {
+        return wait;
+    }
+    let event = match connecting::bind_account(permission, (known, run), (step, state), context) {
         Permission::NeedsVerdict(ProposalReason::AboutToStart)
             if queueing::has_outdated_verdict(state, context.now)
                 && let Some(wait) = queueing::wait_for_turn(known, run, step, state, context) =>
@@ -367,6 +387,7 @@ fn request_approval(
         expires_at: context.now.plus_ms(rule.expires_after_ms),
         approval: rule,
         item: None,
+        connection: connecting::connection(known, step, state, context),
         catalogue: context.catalogue.sequence(),
         facts_digest: read.digest(),
         rules: RULES_VERSION,
@@ -494,6 +515,7 @@ fn started(
         started_at: context.now,
         attempt,
         takeover: false,
+        connection: connecting::connection(known, step, state, context),
         batch_approval: permission::used_batch_approval(run, step, state, inputs_digest),
         owner: context.owner,
         idempotency_key: known.effective_for(step).idempotency_key(),

@@ -231,6 +231,28 @@ pub fn vote_recheck_at(state: &Execution, now: Timestamp) -> Option<Timestamp> {
     last.filter(|expires_at| *expires_at > now)
 }
 
+/// The name of the timer for an execution that waits for a user's account. Changing a connection fires it.
+pub const CONNECTION_CHANGED: &str = "connection-changed";
+
+/// The interval of the [`CONNECTION_CHANGED`] timer while a step outlasts its request, as it does in a paused run.
+const CONNECTION_RECHECK_MS: u64 = 60 * 60 * 1000;
+
+/// Returns the due time of the [`CONNECTION_CHANGED`] timer: the first expiry of a request for a connection.
+pub fn connection_recheck_at(state: &Execution, now: Timestamp) -> Option<Timestamp> {
+    let known = state.valid_state()?;
+    let Stage::Running(run) = &known.stage else {
+        return None;
+    };
+    let steps = run.steps.values().filter(|step| known.may_progress(step));
+    let requests = steps.filter_map(Step::awaited_connection);
+    let first = requests.map(|it| it.expires_at).min()?;
+    if now < first {
+        return Some(first);
+    }
+    let times = now.since_ms(first) / CONNECTION_RECHECK_MS + 1;
+    Some(first.plus_ms(times * CONNECTION_RECHECK_MS))
+}
+
 /// The grace period after an attempt's timeout before another process may finish the attempt.
 ///
 /// The owner, which is the process that started the attempt, can be late for two reasons:

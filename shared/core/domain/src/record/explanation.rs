@@ -4,6 +4,7 @@
 mod outcome;
 
 use contracts::{
+    connection::{ConnectionNeed, link_path},
     facts::Eligible,
     hold::{HeldSteps, HoldScope},
     operations::{
@@ -284,9 +285,27 @@ fn explain_offer(step: &StepSummary) -> Explained {
     )
 }
 
+fn explain_connection(
+    record: &ExecutionRecord,
+    step: &StepSummary,
+    need: &ConnectionNeed,
+) -> Explained {
+    let user = &need.user;
+    let description = format!("is waiting for `{user}` to {}", need.describe());
+    let link = link_path(record.execution_id);
+    with_next_action(
+        explain_step(Standing::Connection, step, &description, None, step.due_at),
+        &format!("`{user}` must open `{link}` in the console."),
+        [],
+    )
+}
+
 /// Explains what a step is waiting for.
 fn explain_step_wait(record: &ExecutionRecord, step: &StepSummary) -> Option<Explained> {
     match step.status {
+        _ if let Some(need) = &step.awaited_connection => {
+            Some(explain_connection(record, step, need))
+        }
         _ if step.awaits_caller == Some(true) => Some(explain_offer(step)),
         StepStatus::Blocked => {
             let approval = step.approval.as_ref()?;
@@ -426,6 +445,17 @@ fn explain_in_flight(step: &StepSummary) -> Option<Explained> {
             ),
             "Send the signal.",
             [OperationName::ExecutionSignal],
+        )),
+        StepStatus::Started if step.awaited_answer.is_some() => Some(with_next_action(
+            explain_step(
+                Standing::Completion,
+                step,
+                "is waiting for the answer to its tool's question",
+                None,
+                until,
+            ),
+            "The requester must answer it.",
+            [OperationName::QuestionAnswer],
         )),
         StepStatus::Started if let Some(batch) = &step.batch => Some(explain_step(
             Standing::Working,

@@ -59,9 +59,12 @@ fn summarize_planned_step(
         output_deviations: None,
         awaits_tool: None,
         queued: None,
+        awaited_connection: None,
+        connection: None,
         completed_read: None,
         repeated_after_unknown: None,
         awaited_signal: None,
+        awaited_answer: None,
         earlier_effects: None,
         continued: None,
         batch: None,
@@ -97,6 +100,10 @@ pub(super) fn summarize_step(known: &ExecutionState, plan_step: &PlanStep) -> St
     summary.corrected = step.corrected.as_deref().map(summarize_correction);
     summary.earlier_effects = Some(step.earlier_effects.clone()).filter(|it| !it.is_empty());
     summary.inputs_digest = inputs_digest(step);
+    let requested = step
+        .open_block()
+        .and_then(|it| it.opened.connection.as_ref());
+    summary.connection = requested.or(step.connection.as_ref()).cloned();
     add_delay(known, step, &mut summary);
     summary.approval =
         review::block_awaiting_votes(known, step).map(|block| approval(known, block));
@@ -128,6 +135,8 @@ pub(super) fn summarize_step(known: &ExecutionState, plan_step: &PlanStep) -> St
             summary.status = StepStatus::Started;
             let is_wait = steps::is_wait_only(plan_step);
             let ends_at = is_wait.then(|| steps::wait_ends_at(known, plan_step, attempt));
+            let question = attempt.question.as_ref().filter(|it| it.is_open(known));
+            summary.awaited_answer = question.map(|it| it.asked.question_id.clone());
             summary.awaited_signal = known.effective_for(plan_step).signal_name();
             summary.due_at = Some(ends_at.unwrap_or(attempt.timeout_at));
         }
@@ -333,13 +342,17 @@ fn summarize_correction(correction: &StepCorrected) -> Corrected {
     }
 }
 
-/// Adds the slot or the caller that a step waits for, unless it could not start anyway.
+/// Adds the slot, account or caller that a step waits for, unless it could not start anyway.
 fn add_delay(known: &ExecutionState, step: &Step, summary: &mut StepSummary) {
     let is_paused = known.stop.is_none() && known.run().is_some_and(|run| run.paused);
     if known.is_finished() || is_paused || !known.may_progress(step) {
         return;
     }
     summary.queued = step.awaited_slot().cloned();
+    if let Some(request) = step.awaited_connection() {
+        summary.awaited_connection = Some(request.need.clone());
+        summary.due_at = Some(request.expires_at);
+    }
     if let Some(offer) = step.open_offer() {
         summary.awaits_caller = Some(true);
         summary.due_at = Some(offer.offered.expires_at);

@@ -55,6 +55,9 @@ fn run_waiting_for(known: &ExecutionState, run: &Run) -> BTreeSet<WaitingFor> {
         if step.awaited_slot().is_some() && !is_paused {
             waits.insert(WaitingFor::Capacity);
         }
+        if step.awaited_connection().is_some() && !is_paused {
+            waits.insert(WaitingFor::Connection);
+        }
         if step.open_offer().is_some() && !is_paused {
             waits.insert(WaitingFor::Caller);
         }

@@ -115,6 +115,7 @@ fn agent(
         grants: BTreeSet::new(),
         via: Some(task.by.id.clone()),
         name_since: name_since.max(task.by.name_since),
+        client: None,
         task: Some(TaskScope {
             id: task.task_id,
             subtask,

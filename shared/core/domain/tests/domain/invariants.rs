@@ -234,6 +234,9 @@ fn the_random_histories_reach_every_kind_of_state() {
         EventName::CallerReported,
         EventName::VoteLapsed,
         EventName::StepQueued,
+        // The tests in `questions` cover these.
+        EventName::QuestionAsked,
+        EventName::QuestionAnswered,
         // The replay tests and the simulation cover these.
         EventName::BatchStarted,
         EventName::BatchFinished,
@@ -241,6 +244,8 @@ fn the_random_histories_reach_every_kind_of_state() {
         EventName::StepAnswered,
         // The notifier's tests cover this one.
         EventName::StepCompared,
+        // The tests in `accounts` cover this one.
+        EventName::ConnectionRequested,
         // The tests in `caller_steps` cover these.
         EventName::StepOffered,
         EventName::StepClaimed,

@@ -67,6 +67,7 @@ fn catalogue() -> Catalogue {
                 task: None,
                 via: None,
                 name_since: None,
+                client: None,
                 kind: ActorType::User,
                 id: "admin".parse().unwrap(),
                 grants: BTreeSet::new(),

@@ -1,5 +1,7 @@
 //! Batches in combination with approvals, budgets, retries, holds and compensation.
 
+#[path = "batches/accounts.rs"]
+mod accounts;
 #[path = "batches/asynchronous.rs"]
 mod asynchronous;
 #[path = "batches/recovery.rs"]

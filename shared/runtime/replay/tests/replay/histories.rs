@@ -46,6 +46,7 @@ async fn the_histories_contain_every_event_that_has_a_decider() {
         EventName::StepCorrected,
         EventName::StepReopened,
         EventName::ExecutionSignalled,
+        EventName::QuestionAnswered,
         EventName::ExecutionCommented,
         EventName::CallerReported,
         EventName::NoticesSet,
@@ -59,6 +60,7 @@ async fn the_histories_contain_every_event_that_has_a_decider() {
         EventName::PrincipalChanged,
         EventName::PrincipalTokensChanged,
         EventName::PrincipalRevoked,
+        EventName::ConnectionChanged,
         EventName::TaskOpened,
         EventName::TaskContinued,
         EventName::SubtaskOpened,
@@ -78,8 +80,12 @@ async fn the_histories_contain_every_event_that_has_a_decider() {
         // The tests in `batches` replay these.
         EventName::BatchStarted,
         EventName::BatchFinished,
+        // The tests in `batches::accounts` replay this one.
+        EventName::ConnectionRequested,
         // The CLI's tests replay this one.
         EventName::StepOffered,
+        // The bridge's tests replay questions and answers.
+        EventName::QuestionAsked,
         EventName::StepAccepted,
         EventName::StepCompensated,
         EventName::SlotsUpdated,

@@ -64,13 +64,22 @@ impl Shop {
     }
 
     pub async fn with_limits(policies: &str, limits: Value, steps: Value, worker: Worker) -> Self {
+        Self::with_metadata(json!({}), policies, limits, steps, worker).await
+    }
+
+    pub async fn with_metadata(
+        mut metadata: Value,
+        policies: &str,
+        limits: Value,
+        steps: Value,
+        worker: Worker,
+    ) -> Self {
         let action = |effect| json!({ "input": { "type": "object" }, "output": {}, "effect": effect, "risk": "low" });
         let mut money = action("money");
         money["amount"] = json!({ "minor": "/minor", "currency": "/currency" });
-        let actions = json!({ "look": action("read"), "note": action("write"), "charge": money, "refund": money });
+        metadata["actions"] = json!({ "look": action("read"), "note": action("write"), "charge": money, "refund": money });
         let mut world = World::new(1).await;
-        let skill =
-            json!({ "key": "shop", "version": "1.0.0", "metadata": { "actions": actions } });
+        let skill = json!({ "key": "shop", "version": "1.0.0", "metadata": metadata });
         world.install_skill(signed(&skill)).await;
         let fields = json!({ "policies": { "shop.cedar": policies }, "limits": limits });
         world.activate(bundle_with(&fields)).await;

@@ -227,6 +227,9 @@ impl Execution {
             Event::ExecutionCommented(_)
             | Event::CallerReported(_)
             | Event::StepCompared(_)
+            | Event::QuestionAsked(_)
+            | Event::QuestionAnswered(_)
+            | Event::ConnectionRequested(_)
             | Event::StepOffered(_)
             | Event::StepClaimed(_) => Ok(()),
             Event::Paused(_) => self.set_paused(true),
@@ -250,6 +253,7 @@ impl Execution {
             | Event::PrincipalAdded(_)
             | Event::PrincipalChanged(_)
             | Event::PrincipalTokensChanged(_)
+            | Event::ConnectionChanged(_)
             | Event::PrincipalRevoked(_)
             | Event::SlotsUpdated(_)
             | Event::NoticesSet(_)

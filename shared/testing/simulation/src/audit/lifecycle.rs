@@ -59,6 +59,7 @@ impl Execution {
                 | Event::StepProposed(_)
                 | Event::StepBlocked(_)
                 | Event::StepQueued(_)
+                | Event::ConnectionRequested(_)
                 | Event::BatchStarted(_)
         );
         let advances = advances_step || matches!(event, Event::ExecutionStarted(_));
@@ -101,6 +102,7 @@ fn run_of(event: &Event) -> Option<RunId> {
         Event::StepBlocked(event) => Some(event.run_id),
         Event::VoteLapsed(event) => Some(event.run_id),
         Event::StepQueued(event) => Some(event.run_id),
+        Event::ConnectionRequested(event) => Some(event.run_id),
         Event::StepStarted(event) => Some(event.run_id),
         Event::StepAccepted(event) => Some(event.run_id),
         Event::StepReported(event) => Some(event.run_id),

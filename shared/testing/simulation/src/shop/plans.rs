@@ -190,9 +190,9 @@ pub fn draft(plan: Plan, salt: &str) -> Option<Value> {
         ],
         Plan::SaveRequested => on_path("save", &format!("{REQUESTED_FOLDER}{salt}.txt")),
         Plan::SaveEscaping => on_path("save", &format!("{REQUESTED_FOLDER}../{salt}.txt")),
-        Plan::SaveShared => on_path("save", &format!("/work/shared/{salt}.txt")),
-        Plan::SaveSame => on_path("save", "/work/shared-keys/same.txt"),
-        Plan::ListShared => on_path("list", "/work/shared/archive"),
+        Plan::SaveShared => on_path("save", &format!("/files/shared/{salt}.txt")),
+        Plan::SaveSame => on_path("save", "/files/shared-keys/same.txt"),
+        Plan::ListShared => on_path("list", "/files/shared/archive"),
         Plan::Gate => vec![
             json!({ "id": "gate", "uses": "core.signal/wait", "with": { "name": GATE, "withinMs": 7000 } }),
             json!({ "id": "note", "uses": "shop/note", "with": { "text": { "$text": "door {{/steps/gate/output/data/door|?}}" } } }),

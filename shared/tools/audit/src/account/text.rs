@@ -112,6 +112,9 @@ impl Step {
         } = &self.summary;
         let label = format!("{}@{}/{action}", uses.key, uses.version);
         add_line("step", format!("`{id}`, {label}: {}", status.as_str()));
+        if let Some(connection) = &self.summary.connection {
+            add_line("  uses", connection.describe());
+        }
         if let Some(when) = when {
             add_line("  condition", when.clone());
         }

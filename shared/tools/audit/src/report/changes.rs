@@ -131,6 +131,17 @@ impl Changes {
                     "issued: {issued}; expiry changed: {updated}; revoked: {revoked}"
                 ))
             }
+            Event::ConnectionChanged(it) => {
+                let state = it
+                    .connection
+                    .as_ref()
+                    .map_or("revoked".to_owned(), |connection| {
+                        let hosts = connection.hosts.iter().map(|host| host.id.to_string());
+                        format!("connected; allowed hosts: {}", join(hosts, ", "))
+                    });
+                Change::new(&it.principal_id, Some(&it.by))
+                    .details(&format!("account at {}: {state}", it.skill))
+            }
             Event::PrincipalRevoked(it) => {
                 Change::new(&it.principal_id, it.by.as_ref()).reason(it.reason.as_ref())
             }

@@ -25,6 +25,7 @@ pub(super) fn restore_actor() -> Result<Actor, Failure> {
         grants: BTreeSet::new(),
         via: None,
         name_since: None,
+        client: None,
     })
 }
 

@@ -10,7 +10,7 @@ use replay::{Report, report::LISTED_MAX};
 use serde::Serialize;
 
 use super::{
-    Backup, executions, retention,
+    Backup, connections, executions, retention,
     schedules::{self, MissedRuns},
     snapshot_error, snapshot_path, tasks,
 };
@@ -123,6 +123,7 @@ impl Backup {
             Vec::new()
         } else {
             tasks::end(broker, &replay.active_tasks).await?;
+            connections::end(broker).await?;
             retention::hold(broker).await?
         };
         let mut cancelled = 0;

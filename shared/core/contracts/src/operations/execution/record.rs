@@ -192,6 +192,10 @@ message! {
         awaits_tool: bool,
         /// Present while the step is waiting for a free slot of a concurrency limit.
         queued: crate::concurrency::Queued,
+        /// Present while the step is waiting for its user to connect an account, until `dueAt`.
+        awaited_connection: crate::connection::ConnectionNeed,
+        /// The personal account that the open approval request covers, or that the last attempt used.
+        connection: crate::connection::UsedConnection,
         /// Present while the step is waiting for its caller to claim it, until `dueAt`.
         awaits_caller: bool,
         /// Present if the step is a completed read, which has no side effects.
@@ -201,6 +205,8 @@ message! {
         repeated_after_unknown: bool,
         /// The name of the signal that the step is waiting for, if any.
         awaited_signal: SignalName,
+        /// The tool's question that the requester has yet to answer. The step's `values` contain it.
+        awaited_answer: crate::ids::QuestionId,
         /// The effects of this step's earlier completions, before `execution.retry` ran it again, oldest first.
         earlier_effects: Vec<crate::operations::approval::EarlierEffect>,
         /// Present if the step failed and the run continued, as its `onFailure` specifies.
@@ -351,12 +357,14 @@ pub enum WaitingFor {
     Signal,
     /// A free slot of a concurrency limit.
     Capacity,
+    /// The user, who must connect their account or allow a host to use it.
+    Connection,
     /// The caller, which runs the step itself.
     Caller,
 }
 
 impl WaitingFor {
-    pub const ALL: [Self; 11] = [
+    pub const ALL: [Self; 12] = [
         Self::Draft,
         Self::Start,
         Self::Approval,
@@ -367,6 +375,7 @@ impl WaitingFor {
         Self::Hold,
         Self::Signal,
         Self::Capacity,
+        Self::Connection,
         Self::Caller,
     ];
 
@@ -382,6 +391,7 @@ impl WaitingFor {
             Self::Hold => "hold",
             Self::Signal => "signal",
             Self::Capacity => "capacity",
+            Self::Connection => "connection",
             Self::Caller => "caller",
         }
     }

@@ -5,6 +5,7 @@ mod approvals;
 mod audit;
 mod bulk;
 mod calls;
+mod connections;
 mod executions;
 mod holds;
 mod monitoring;
@@ -32,7 +33,7 @@ operation_names! {
     },
     bulk::{ExecutionCancelMany, ExecutionPauseMany, ExecutionResumeMany, ExecutionRetryMany},
     approvals::{ExecutionCorrect},
-    executions::{ExecutionSignal, ExecutionComment},
+    executions::{ExecutionSignal, QuestionAnswer, ExecutionComment},
     calls::{ExecutionCallerReport},
     executions::{ExecutionResolve},
     calls::{StepReport, CallAuthorize, CallReport},
@@ -57,6 +58,7 @@ operation_names! {
         PrincipalAdd, PrincipalChange, PrincipalRotate, PrincipalRevoke, PrincipalReinstate,
         PrincipalGet, PrincipalList,
     },
+    connections::{ConnectionStart, ConnectionAdd, ConnectionRevoke, ConnectionList},
     workspaces::{WorkspaceCreate, WorkspaceList},
     tasks::{
         TaskOpen, TaskContinue, TaskSubtaskOpen, TaskDeclare, TaskGet, TaskList, TaskApprovalRevoke,

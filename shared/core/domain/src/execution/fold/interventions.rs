@@ -426,13 +426,7 @@ fn count_additional_effect(mut step: Step) -> Step {
 fn reset_for_retry(step: &Step, is_repeated: bool, keeps_reports: bool) -> Step {
     let report = step.report.clone();
     let block = step.block.clone();
-    let task = step.evaluation.as_ref().and_then(|it| {
-        let facts = &it.event.facts;
-        facts
-            .task
-            .as_deref()
-            .or_else(|| Some(&facts.batch.as_ref()?.tasks.first()?.facts))
-    });
+    let task = step.task_facts();
     // Since the votes, another call of the task may have done the same work.
     let keeps_votes = !is_repeated && task.is_none_or(|it| it.id.is_implicit());
     let mut batch = step.batch.clone();
@@ -451,6 +445,7 @@ fn reset_for_retry(step: &Step, is_repeated: bool, keeps_reports: bool) -> Step 
         awaits_worker_since: None,
         held: None,
         queued: None,
+        connection_request: None,
         offer: None,
         was_reported: false,
         is_rejected: false,

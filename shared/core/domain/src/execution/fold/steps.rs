@@ -12,8 +12,8 @@ use contracts::{
     concurrency::Queued,
     events::{
         executor::{
-            EffectOutcome, ExecutionHeld, StepAccepted, StepCompensated, StepCompleted, StepFailed,
-            StepProposed, StepQueued, StepSkipped, StepStarted,
+            ConnectionRequested, EffectOutcome, ExecutionHeld, StepAccepted, StepCompensated,
+            StepCompleted, StepFailed, StepProposed, StepQueued, StepSkipped, StepStarted,
         },
         intake::{ReportedOutcome, StepReported},
         verifier::StepJudged,
@@ -30,6 +30,7 @@ use contracts::{
 use super::legal::{FoldResult, active_run, last_run};
 use crate::execution::{
     influence::Influence,
+    intake::{caller_step, is_interrupted, is_interruption},
     state::{ExecutionState, Run},
     step::{Attempt, Step, StepEvaluation, StepState, UnknownOutcome, VERDICT_VALID_MS, is_unsent},
     steps::{is_ready, leave, missed},
@@ -94,8 +95,8 @@ pub(super) fn held(known: &mut ExecutionState, event: &ExecutionHeld) -> FoldRes
             let step = runnable_step(known, event.run_id, id)?;
             match step.state {
                 StepState::Pending | StepState::RetryWait { .. } if step.open_block().is_none() => {
+                    step.clear_delay();
                     step.held = Some(Arc::clone(&hold));
-                    step.queued = None;
                     step.offer = None;
                     step.needs_verdict |= step.relies_on_task();
                 }
@@ -111,12 +112,28 @@ pub(super) fn queued(known: &mut ExecutionState, event: &StepQueued) -> FoldResu
     if !step.is_waiting_to_start() || step.open_block().is_some() {
         return Err("the step is not waiting to start".to_owned());
     }
-    step.held = None;
+    step.clear_delay();
     step.offer = None;
     step.queued = Some(Queued {
         limit: event.limit.clone(),
         since: event.queued_at,
     });
+    Ok(())
+}
+
+pub(super) fn connection_requested(
+    known: &mut ExecutionState,
+    event: &Arc<ConnectionRequested>,
+) -> FoldResult {
+    let step = runnable_step(known, event.run_id, &event.step_id)?;
+    if !step.is_waiting_to_start() || step.open_block().is_some() {
+        return Err("the step is not waiting to start".to_owned());
+    }
+    step.clear_delay();
+    step.offer = None;
+    step.awaits_worker_since = None;
+    step.needs_verdict |= step.relies_on_task();
+    step.connection_request = Some(Arc::clone(event));
     Ok(())
 }
 
@@ -221,9 +238,10 @@ pub(super) fn started(
             .insert(abandoned.number, unknown_outcome);
     }
     step.clear_delay();
-    step.offer = None;
+    step.call_digest = step.offer.take().and_then(|it| it.claim?.call_digest);
     step.was_reported = false;
     step.attempts = event.attempt;
+    step.connection.clone_from(&event.connection);
     step.reservations.record_attempt();
     let earlier_token = step.tokens.insert(event.attempt, event.token_hash);
     assert!(earlier_token.is_none(), "attempt numbers are never reused");
@@ -232,7 +250,10 @@ pub(super) fn started(
         step.report = None;
         step.tries += 1;
     }
+    // After a takeover, the tool may still be waiting for its answer.
+    let question = step.attempt().and_then(|it| it.question.clone());
     step.state = StepState::Started(Attempt {
+        question,
         number: event.attempt,
         owner: event.owner,
         trigger: recorded.attributes.causation,
@@ -293,7 +314,9 @@ pub(super) fn reported(known: &mut ExecutionState, event: &Arc<StepReported>) ->
         return Err("the attempt was already reported".to_owned());
     }
     step.report = Some(Arc::clone(event));
-    step.was_reported = !event.may_have_been_done;
+    let code = event.error_code.as_deref().unwrap_or_default();
+    let will_resume = !has_failed && is_interruption(code, event.retryable == Some(true));
+    step.was_reported = !event.may_have_been_done && !will_resume;
     if has_failed && event.outcome == ReportedOutcome::Failed && !event.may_have_been_done {
         step.unknown_outcomes.remove(&event.attempt);
         outcome_became_known(known, event.run_id, &event.step_id, event.rules)?;
@@ -428,6 +451,7 @@ fn record_success_time(known: &mut ExecutionState, run: RunId, at: Timestamp) ->
 
 pub(super) fn failed(known: &mut ExecutionState, event: &Arc<StepFailed>) -> FoldResult {
     let stopping = known.stop.is_some();
+    let runs_in_caller = caller_step(known).is_some();
     let version = known.head.version + 1;
     let step = step(known, event.run_id, &event.step_id)?;
     if !step.in_flight() || event.attempt != step.attempts {
@@ -464,8 +488,14 @@ pub(super) fn failed(known: &mut ExecutionState, event: &Arc<StepFailed>) -> Fol
         if stopping && step.compensates.is_none() {
             return Err("a step cannot be retried while the execution is stopping".to_owned());
         }
-        step.tries = step.tries_after(&event.error_code, event.unsent);
-        step.state = StepState::RetryWait { at };
+        if runs_in_caller && is_interrupted(step) {
+            // The step waits for its caller, not for a time.
+            step.tries = 0;
+            step.state = StepState::Pending;
+        } else {
+            step.tries = step.tries_after(&event.error_code, event.unsent);
+            step.state = StepState::RetryWait { at };
+        }
         step.needs_verdict |= step.relies_on_task();
         return Ok(());
     }

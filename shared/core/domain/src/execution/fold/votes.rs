@@ -43,6 +43,11 @@ pub(super) fn blocked(known: &mut ExecutionState, event: &Arc<StepBlocked>) -> F
             step.offer = None;
             if let Some(batch) = &mut step.batch {
                 batch.earlier_approvals.extend(step.block.take());
+                // INVARIANT: all approvals of a batch cover the same account.
+                batch.earlier_approvals.retain(|it| {
+                    let accounts = it.opened.connection.as_ref().zip(event.connection.as_ref());
+                    accounts.is_none_or(|(earlier, current)| earlier.is_same_account(current))
+                });
             }
             step.block = Some(Block {
                 policy_ids,

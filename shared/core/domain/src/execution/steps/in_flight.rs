@@ -93,6 +93,7 @@ fn take_over(
         attempt: number,
         takeover: true,
         batch_approval: None,
+        connection: run.steps.get(&step.id).and_then(|it| it.connection.clone()),
         owner: context.owner,
         idempotency_key: known.effective_for(step).idempotency_key(),
         pin: step.uses.clone(),

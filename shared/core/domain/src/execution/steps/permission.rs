@@ -245,7 +245,7 @@ fn proposal_reason(
 /// Returns the approval rule for a step. If policy specifies none, as in `mode: assist`, one approval is enough.
 /// The eligible approvers are then those of the step's `retained_approval`. Without one, anyone with the
 /// `execution.approve` grant may approve within a day. At high risk, a vote must include the plan hash.
-fn approval_rule(state: &Step, verdict: &StepVerdict) -> ApprovalRule {
+pub(super) fn approval_rule(state: &Step, verdict: &StepVerdict) -> ApprovalRule {
     if let Some(rule) = &verdict.approval {
         return rule.clone();
     }

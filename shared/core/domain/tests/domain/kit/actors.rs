@@ -36,6 +36,7 @@ pub fn actor(name: &str) -> Actor {
         task: None,
         via,
         name_since: None,
+        client: None,
         kind: if name.starts_with("bot") {
             ActorType::Agent
         } else {

@@ -39,6 +39,14 @@ pub fn describe(event: &Event) -> String {
         }
         Event::StepBlocked(event) => format!("{} blocked", event.step_id),
         Event::ExecutionApproved(event) => format!("{} approved by {}", event.step_id, event.by.id),
+        Event::ConnectionRequested(event) => {
+            format!(
+                "{} waits for {} to {}",
+                event.step_id,
+                event.need.user,
+                event.need.describe()
+            )
+        }
         Event::StepQueued(event) => format!("{} queued for {}", event.step_id, event.limit.of),
         Event::VoteLapsed(event) => {
             format!(

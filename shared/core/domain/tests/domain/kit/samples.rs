@@ -395,6 +395,7 @@ pub fn sample(name: EventName, world: &World) -> Event {
         }
         .into(),
         EventName::StepClaimed => intake::StepClaimed {
+            call_digest: None,
             execution_id,
             run_id,
             step_id,
@@ -423,6 +424,32 @@ pub fn sample(name: EventName, world: &World) -> Event {
             completed: 1,
             failed: 0,
             finished_at: time,
+            rules,
+        }
+        .into(),
+        EventName::ConnectionChanged => principal::ConnectionChanged {
+            principal_id: by.id.clone(),
+            skill: "ops".parse().unwrap(),
+            connection: None,
+            by,
+            changed_at: time,
+            rules,
+        }
+        .into(),
+        EventName::ConnectionRequested => executor::ConnectionRequested {
+            execution_id,
+            run_id,
+            step_id,
+            need: contracts::connection::ConnectionNeed {
+                user: by.id,
+                skill: "ops".parse().unwrap(),
+                must_connect: true,
+                was_rejected: false,
+                hosts: Vec::new(),
+            },
+            requested_at: time,
+            expires_at: time,
+            catalogue: 0,
             rules,
         }
         .into(),
@@ -646,6 +673,7 @@ pub fn sample(name: EventName, world: &World) -> Event {
         }
         .into(),
         EventName::StepBlocked => executor::StepBlocked {
+            connection: None,
             item: None,
             execution_id,
             run_id,
@@ -663,6 +691,7 @@ pub fn sample(name: EventName, world: &World) -> Event {
         }
         .into(),
         EventName::StepStarted => executor::StepStarted {
+            connection: None,
             batch_approval: None,
             execution_id,
             run_id,
@@ -678,6 +707,30 @@ pub fn sample(name: EventName, world: &World) -> Event {
             timeout_at: time,
             catalogue: 0,
             facts_digest,
+            rules,
+        }
+        .into(),
+        EventName::QuestionAsked => executor::QuestionAsked {
+            execution_id,
+            run_id,
+            step_id,
+            attempt: attempts,
+            question_id: "q1".parse().unwrap(),
+            kind: contracts::question::QuestionKind::Elicitation,
+            request: json!({}),
+            asked_at: time,
+            expires_at: time.plus_ms(1000),
+            rules,
+        }
+        .into(),
+        EventName::QuestionAnswered => intake::QuestionAnswered {
+            execution_id,
+            run_id,
+            step_id,
+            question_id: "q1".parse().unwrap(),
+            response: None,
+            by,
+            answered_at: time,
             rules,
         }
         .into(),

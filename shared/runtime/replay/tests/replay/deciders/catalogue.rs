@@ -1,11 +1,11 @@
-//! Changes to the catalog of a [`World`]: policies, skills and holds.
+//! Changes to the catalog of a [`World`]: policies, skills, holds and connections.
 
 use contracts::{
     bundle::Bundle,
     event::{Event, Service},
     facts::Actor,
     hold::HoldScope,
-    ids::WorkspaceId,
+    ids::{ConnectionId, WorkspaceId},
     manifest::SkillManifest,
     subject::AggregateId,
     time::Timestamp,
@@ -13,6 +13,10 @@ use contracts::{
 use domain::{
     hold::{self, Holds},
     policy::{self, Policy},
+    principal::{
+        PrincipalHistory,
+        connections::{Change, NewCredential},
+    },
     skill::{self, Skill},
 };
 use harness::requests::install_request;
@@ -86,6 +90,28 @@ impl World {
             hold::lift(holds, (&HoldScope::All, None), by, None, None, now).unwrap()
         };
         self.set_hold(lift).await;
+    }
+
+    /// Connects the requester's account with this number to the shop.
+    pub async fn connect(&mut self, number: u128) {
+        let by = &super::ada();
+        let skill = &"shop".parse().unwrap();
+        let credential = NewCredential {
+            id: ConnectionId::of(uuid::Uuid::from_u128(number)),
+            account: Some(format!("account-{number}")),
+        };
+        let decide = |history: &PrincipalHistory, now| {
+            let change = Change {
+                user: &by.id,
+                skill,
+                by,
+                now,
+            };
+            change.add(history, Some(&credential), &[]).unwrap()
+        };
+        self.intake(&AggregateId::principal(workspace(), &by.id), decide)
+            .await;
+        self.follow_catalogue().await;
     }
 
     async fn set_hold(&mut self, decide: impl FnOnce(&Holds, &Actor, Timestamp) -> Vec<Event>) {

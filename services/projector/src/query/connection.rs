@@ -1,0 +1,95 @@
+//! `controlPlane.connection.list`
+
+use std::collections::BTreeSet;
+
+use auth::principals::Principal;
+use contracts::{
+    ids::ExecutionId,
+    operations::{
+        connection::{ListInput, ListOutput, PersonalTool},
+        execution::WaitingFor,
+    },
+    problem::{Code, Problem},
+};
+use domain::execution::Execution;
+
+use crate::{
+    database::read::executions::{ExecutionFilter, PageStart},
+    log,
+    query_context::Api,
+};
+
+/// The number of waiting executions that are read.
+const WAITING_MAX: u32 = 8;
+
+pub async fn list(
+    api: &Api,
+    principal: &Principal,
+    input: ListInput,
+) -> Result<ListOutput, Problem> {
+    principal.require_user()?;
+    let workspace = &principal.workspace;
+    let user = &principal.actor.id;
+    let ids = match input.execution_id {
+        Some(id) => vec![id],
+        None => own_waiting(api, principal).await?,
+    };
+    let mut waiting = Vec::new();
+    for id in ids {
+        waiting.push(Execution::fold(
+            &log::execution(api, principal, id, None).await?.events,
+        ));
+    }
+    let catalogue = log::catalogue(&api.host).await?;
+    let skills = || {
+        catalogue
+            .skills(workspace)
+            .filter(|it| it.metadata.personal_accounts)
+    };
+    let keys: BTreeSet<_> = skills().map(|it| &it.pin.key).collect();
+    let enabled: BTreeSet<_> = skills()
+        .filter(|it| it.enabled)
+        .map(|it| &it.pin.key)
+        .collect();
+    let mut items = Vec::new();
+    for skill in keys {
+        let need = waiting
+            .iter()
+            .filter_map(|it| it.valid_state()?.connection_need(skill, &catalogue))
+            // A host's request is shown only to a user who follows its link.
+            .find(|it| input.execution_id.is_some() || (it.user == *user && it.hosts.is_empty()));
+        if need.as_ref().is_some_and(|it| it.user != *user) {
+            let detail =
+                format!("this link is for another user, and you are signed in as `{user}`");
+            return Err(Problem::new(Code::Forbidden, detail));
+        }
+        let connection = catalogue.principals().connection(workspace, user, skill);
+        // The account at a disabled tool can still be revoked.
+        if connection.is_some() || enabled.contains(skill) {
+            items.push(PersonalTool {
+                skill: skill.clone(),
+                connection: connection.cloned(),
+                need,
+            });
+        }
+    }
+    Ok(ListOutput {
+        items,
+        position: Some(log::catalogue_position(catalogue.sequence())),
+    })
+}
+
+/// Returns the caller's latest executions that wait for an account.
+async fn own_waiting(api: &Api, principal: &Principal) -> Result<Vec<ExecutionId>, Problem> {
+    let filter = ExecutionFilter {
+        owner: Some(principal.actor.clone()),
+        waits: vec![WaitingFor::Connection],
+        ..ExecutionFilter::unfinished(principal.workspace.clone())
+    };
+    let _permit = api.limiter.acquire(principal).await?;
+    let (page, _) = api
+        .reader
+        .executions(&filter, PageStart::Offset(0), WAITING_MAX, false)
+        .await?;
+    Ok(page.items.iter().map(|it| it.execution_id).collect())
+}
