@@ -21,7 +21,7 @@ use crate::lifting::fire_timers;
 const RETRY_MS_MIN: u64 = 2_000;
 const RETRY_MS_MAX: u64 = 60 * 60 * 1000;
 
-/// The time after which a bridge is presumed to be gone for good.
+/// The time after which a bridge is presumed to be permanently gone.
 const ABANDON_MS: u64 = 30 * 24 * RETRY_MS_MAX;
 
 const RETRY_PREFIX: &str = "delete-credentials-";

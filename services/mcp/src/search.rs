@@ -128,20 +128,38 @@ fn rank<'a>(actions: &'a [ActionSummary], query: &str) -> Vec<&'a ActionSummary>
     let query = query.to_lowercase();
     let words = query.split(|it: char| !it.is_alphanumeric());
     for word in words.filter(|it| it.len() > 1).take(WORDS_MAX) {
-        let singular = word
-            .strip_suffix('s')
-            .filter(|it| it.len() > 2)
-            .unwrap_or(word);
-        let frequency = candidates
-            .iter()
-            .filter(|it| it.weight(singular) > 0)
-            .count();
+        let stem = stem(word);
+        let frequency = candidates.iter().filter(|it| it.weight(stem) > 0).count();
         let rarity = (actions.len() / frequency.max(1) + 1).ilog2();
         for candidate in &mut candidates {
-            candidate.score += rarity * candidate.weight(singular);
+            candidate.score += rarity * candidate.weight(stem);
         }
     }
     candidates.retain(|it| it.score > 0);
     candidates.sort_by_key(|it| (Reverse(it.score), it.name.len()));
     candidates.into_iter().map(|it| it.action).collect()
+}
+
+/// Removes a common English ending, so that other forms of the word contain the result.
+fn stem(word: &str) -> &str {
+    let endings = ["ations", "ation", "ies", "ing", "es", "s", "y"];
+    let mut stems = endings.iter().filter_map(|it| word.strip_suffix(it));
+    stems.find(|it| it.len() > 2).unwrap_or(word)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::stem;
+
+    #[test]
+    fn a_word_finds_its_other_forms() {
+        for (word, name) in [
+            ("entity", "create_entities"),
+            ("entities", "entity"),
+            ("reservation", "reserve"),
+        ] {
+            assert!(name.contains(stem(word)), "{word}");
+        }
+        assert_eq!(stem("pay"), "pay");
+    }
 }

@@ -59,7 +59,7 @@ export function Accounts() {
         title="Connected accounts"
         description={`These tools use your own account when an agent acts for ${me.value?.id}. Agents never see your credentials.`}
       />
-      {status && !isRejected && (
+      {status && !isRejected && !isLoading && (
         <p class="accounts-notice" role="status">
           {status}
         </p>

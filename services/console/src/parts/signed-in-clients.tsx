@@ -17,6 +17,10 @@ export function SignedInClients() {
   return (
     <section class="signed-in-clients">
       <h2>Clients that act for you</h2>
+      <p class="quiet">
+        Signing out stops new calls. To stop a waiting call, cancel it under{' '}
+        <a href="/executions">Activity</a>.
+      </p>
       {errorText && <p role="alert">{errorText}</p>}
       <ul>
         {clients.map(({ id, client, destination, skill, refreshedAt }) => (

@@ -420,7 +420,11 @@ fn running(sources: Sources<'_>, step: &StepSummary) -> Described {
     let text = match step.status {
         _ if step.awaits_caller.is_some() => "Allowed, waiting for the agent to run it",
         StepStatus::Started if is_unconfirmed => "Runs if the end user confirms",
-        _ if step.awaited_connection.is_some() => "Waiting for the user to connect an account",
+        _ if let Some(need) = &step.awaited_connection => &format!(
+            "Waiting for {} to {}",
+            need.user,
+            need.describe().replace('`', "")
+        ),
         _ if step.queued.is_some() => "Queued behind other calls",
         _ if step.awaited_answer.is_some() => "Waiting for the requester's answer",
         _ if step.awaited_signal.is_some() => "Waiting for a signal",

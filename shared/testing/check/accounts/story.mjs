@@ -167,6 +167,12 @@ const parts = {
     await first.click('Allow');
     assert.equal((await agent.follow(call)).text, '["one"]');
     await first.sees('can use this account');
+    const write = await agent.call('notes__add', { text: 'own' }, 'approvalUrl');
+    const vote = await first.page.request.post(`${url}/v1/execution.approve`, {
+      headers: { 'X-Control-Plane-Console': '1' },
+      data: { executionId: write.id, stepId: 'call' },
+    });
+    assert.equal((await vote.json()).code, 'REQUESTER_CANNOT_APPROVE');
     await run('evidence', 'get', call.id, '--output', 'evidence.json');
     await run('evidence', 'verify', 'evidence.json');
   },

@@ -109,7 +109,7 @@ fn fields(event: EventName) -> Value {
         }
         EventName::StepClaimed => of_step(json!({
             "tokenHash": "fcde2b2edba56bf408601fb721fe9b5c338d10ee429ea04fae5511b68fbf8fb9", "by": ada(),
-            "claimedAt": AT, "expiresAt": AT,
+            "claimedAt": AT, "callDigest": digest(&json!("call")), "expiresAt": AT,
         })),
         EventName::BatchStarted => of_step(json!({
             "items": 3, "inputsDigest": "fcde2b2edba56bf408601fb721fe9b5c338d10ee429ea04fae5511b68fbf8fb9",
@@ -527,6 +527,7 @@ fn runs(event: EventName) -> Value {
         EventName::StepBlocked => on_facts(of_step(json!({
             "blockedAt": AT,
             "item": "refund-3",
+            "connection": used_connection(),
             "reason": "moves money",
             "blockId": BLOCK,
             "planHash": digest(&plan()),
@@ -539,6 +540,7 @@ fn runs(event: EventName) -> Value {
             "attempt": 2,
             "takeover": true,
             "batchApproval": BLOCK,
+            "connection": used_connection(),
             "owner": INCARNATION,
             "idempotencyKey": digest(&json!([EXECUTION, "refund", "run", 0, 0])),
             "pin": pin(),
@@ -665,4 +667,8 @@ fn erasure(event: EventName) -> Value {
             "oldest": "controlPlane.acme.task.25.id", "signer": "control-plane+00000000+key", "erasedAt": AT,
         }),
     }
+}
+
+fn used_connection() -> Value {
+    json!({ "connectionId": BLOCK, "user": "ada@example.org", "account": "ada", "connectedAt": AT })
 }

@@ -82,9 +82,15 @@ impl Step {
 }
 
 impl EffectiveStep<'_> {
-    /// Returns the person that the step's task acts for, if the step's risk is so high that they cannot approve it.
+    /// Returns the person that the step's task acts for, if they cannot approve the step: its risk is high, or it runs
+    /// with their own account, like a call that they made themselves.
     pub(super) fn excluded_end_user(self, rules: Rules) -> Option<PrincipalId> {
         let tier = match self.state.and_then(|it| it.block.as_ref()) {
+            Some(block)
+                if self.known.requester().task.is_some() && block.opened.connection.is_some() =>
+            {
+                return block.opened.connection.as_ref().map(|it| it.user.clone());
+            }
             Some(block) => block.tier,
             None => self.known.run()?.verdict(&self.planned.id)?.tier,
         };

@@ -4,10 +4,7 @@ use contracts::{
     event::{Event, Service},
     question::{QUESTIONS_MAX, QuestionKind, WorkerQuestion},
 };
-use domain::{
-    catalogue::Catalogue,
-    execution::{intake::Decision, questions},
-};
+use domain::execution::{intake::Decision, questions};
 use serde_json::{Value, json};
 
 use super::kit::{DAY, World, actor, fake_verifier::assist, given, given_running, step};
@@ -40,7 +37,7 @@ fn answer(world: &World, by: &str, content: &Value) -> Decision {
         &"q1".parse().unwrap(),
         Some(&response),
         &actor(by),
-        &Catalogue::default(),
+        &world.registry.catalogue,
         world.time(),
     )
 }
@@ -104,4 +101,20 @@ fn questions_are_recorded_once_and_up_to_a_limit() {
         );
     }
     assert_eq!(question(&world, "another"), None);
+}
+
+#[test]
+fn an_answer_can_supply_a_target_only_if_nobody_relied_on_its_absence() {
+    let act = json!({ "input": {}, "output": {}, "effect": "write", "risk": "low", "targets": { "/email": "recipient" } });
+    let metadata = json!({ "actions": { "act": act } });
+    let call = || given(&[step("a")]).catalogue(|it| it.install("ops", "1.1.0", &metadata));
+    let approved = call()
+        .with_verdict("a", assist())
+        .started()
+        .after_approval("a", "ann");
+    for (mut world, is_accepted) in [(call().started(), true), (approved, false)] {
+        world.store(question(&world, "q1").unwrap(), Service::Executor, None);
+        let content = json!({ "email": "guest@example.com" });
+        assert_eq!(answer(&world, "sam", &content).is_ok(), is_accepted);
+    }
 }

@@ -130,7 +130,7 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
         let shown = shell_quote(&file.to_string_lossy());
         let command = &session.command_prefix;
         let next = if args.install {
-            format!("{key}@{version} is installed. Keep {shown} for the next import.")
+            format!("{key}@{version} is installed. Keep {shown} for the next import. A project file lists it under `tools`:\n  {key}: {{ imported: {shown} }}")
         } else {
             format!(
                 "Set each action's effect and risk, and review its targets, in {shown}. Then:\n  \

@@ -305,7 +305,7 @@ message! {
     }, optional {
         /// Additional approvers, each eligible for a limited period.
         deputies: Vec<DeputyPeriod>,
-        /// The principals who cannot approve because they wrote or changed the inputs, or because a high-risk step
+        /// The principals who cannot approve because they wrote or changed the inputs, or because the step
         /// acts for them. The requester is not listed.
         excluded: BTreeSet<PrincipalId>,
         /// Present if the vote covers a batch. To drop one item, reject the step `<stepId>-<index>`.

@@ -52,7 +52,7 @@ pub enum Rejection {
     )]
     AuthorCannotApprove(PrincipalId),
     #[error(
-        "this high-risk step acts for `{0}`, who therefore cannot approve it: another approver must vote"
+        "this step acts for `{0}`, who therefore cannot approve it: another approver must vote"
     )]
     EndUserCannotApprove(PrincipalId),
     #[error(

@@ -21,13 +21,10 @@ pub(super) fn check_pinned(
 ) -> Result<(), AnswerError> {
     let inputs = known.effective_for(step).inputs().unwrap_or_default();
     let action = catalogue.action(&known.workspace, &step.uses, &step.action);
-    let mut protected = action.map(|(_, it)| exposed_by(it)).unwrap_or_default();
-    let was_approved = known
-        .step(&step.id)
-        .is_some_and(|it| it.block.is_some() || it.relies_on_task());
-    let was_confirmed =
-        record::verdict(known, &step.id).is_some_and(|it| it.confirmation.is_some());
-    if was_approved || was_confirmed {
+    let mut protected = action
+        .map(|(_, it)| exposed_by(known, step, it))
+        .unwrap_or_default();
+    if was_approved(known, step) {
         let given = fields(&inputs).into_iter().filter(|(_, it)| !it.is_null());
         protected.extend(given.map(|(name, _)| normalize(name)));
     }
@@ -42,7 +39,9 @@ pub(super) fn check_current(
     catalogue: &Catalogue,
 ) -> Result<(), AnswerError> {
     let action = catalogue.successor(&known.workspace, &step.uses, &step.action);
-    let mut protected = action.map(exposed_by).unwrap_or_default();
+    let mut protected = action
+        .map(|it| exposed_by(known, step, it))
+        .unwrap_or_default();
     let selectors = [
         step.uses.key.to_string(),
         format!("{}/{}", step.uses.key, step.action),
@@ -69,9 +68,26 @@ pub(super) fn check_current(
     )
 }
 
+/// Returns whether an approver or the end user has agreed to the call, possibly in advance.
+fn was_approved(known: &ExecutionState, step: &PlanStep) -> bool {
+    let state = known.step(&step.id);
+    state.is_some_and(|it| it.block.is_some() || it.relies_on_task())
+        || record::verdict(known, &step.id).is_some_and(|it| it.confirmation.is_some())
+}
+
 /// Returns the names of an action's visible inputs, targets and amounts.
-fn exposed_by(action: &ActionDefinition) -> BTreeSet<String> {
-    let targets = action.sensitive_inputs.as_ref().or(action.targets.as_ref());
+fn exposed_by(
+    known: &ExecutionState,
+    step: &PlanStep,
+    action: &ActionDefinition,
+) -> BTreeSet<String> {
+    // Policy checks proposed targets only in a task that a host opened.
+    let proposed = if known.requester().task.is_some() || was_approved(known, step) {
+        action.targets.as_ref()
+    } else {
+        None
+    };
+    let targets = action.sensitive_inputs.as_ref().or(proposed);
     let mut exposed = names(
         action
             .visible

@@ -27,7 +27,7 @@ operations! {
             pii: &["text"],
             output_pii: &[
                 "result/execution/text", "result/execution/comments/*/text", "result/values/*/inputs",
-                "result/values/*/output", "result/values/*/native", "result/values/*/deviations",
+                "result/values/*/output", "result/values/*/native", "result/values/*/questions", "result/values/*/deviations",
                 "result/summary/title", "result/summary/target", "result/calls/*/title", "result/calls/*/target",
                 "result/summary/question", "result/summary/endUser",
                 "result/calls/*/question", "result/calls/*/endUser",

@@ -33,7 +33,7 @@ operations! {
                 "execution/text",
                 "values/*/deviations",
                 "values/*/inputs",
-                "values/*/native",
+                "values/*/native", "values/*/questions",
                 "values/*/output",
             ],
             errors: &[
