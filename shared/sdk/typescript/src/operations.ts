@@ -27,31 +27,31 @@ export type Code =
 
 /** A validation error in a draft. All errors are reported together. */
 export interface Finding {
-  /** A JSON pointer to the location in the draft. */
-  path: string;
   /** A stable error code, such as `UNKNOWN_SKILL`. */
   code: string;
   /** A description of the problem and how to fix it. */
   message: string;
+  /** A JSON pointer to the location in the draft. */
+  path: string;
 }
 
 /** An error response in RFC 9457 format. */
 export interface Problem {
-  /** The problem type: `urn:control-plane:problem:<code>`. */
-  type: string;
-  title: string;
-  /** The HTTP status code. */
-  status: number;
-  detail: string;
-  /** The path of the execution that the request refers to, or otherwise the request path. */
-  instance?: string;
   code: Code;
-  /** The request's trace ID, if it included a `traceparent`. */
-  traceId?: string;
+  detail: string;
   /** All validation errors in the request. */
   findings?: Finding[];
+  /** The path of the execution that the request refers to, or otherwise the request path. */
+  instance?: string;
   /** The log position of the request, if it was recorded. Pass it as `atLeast` to query the outcome. */
   position?: string;
+  /** The HTTP status code. */
+  status: number;
+  title: string;
+  /** The request's trace ID, if it included a `traceparent`. */
+  traceId?: string;
+  /** The problem type: `urn:control-plane:problem:<code>`. */
+  type: string;
 }
 
 /** What an access record reports. A `dropped` record counts the occurrences or records that a limit discarded. */
@@ -64,16 +64,16 @@ export type AccessKind =
  * those that belong to no workspace.
  */
 export interface AccessListInput {
+  /** The `nextCursor` from the previous response. Use the same filters. */
+  cursor?: string;
   kind?: AccessKind;
+  limit?: number;
   /** Filters by the principal that made the request. */
   principalId?: string;
   /** Omits records whose last occurrence is before this time. */
   since?: string;
   /** Omits records whose first occurrence is at or after this time. */
   until?: string;
-  limit?: number;
-  /** The `nextCursor` from the previous response. Use the same filters. */
-  cursor?: string;
 }
 
 /** How a request arrived. `broker` is a CLI command that connected directly to the broker. */
@@ -83,26 +83,26 @@ export type AccessTransport = "http" | "nats" | "inbox" | "broker";
 export interface AccessRecord {
   /** The time of the first occurrence. */
   at: string;
-  /** The time of the last occurrence. */
-  lastAt: string;
-  /** The number of occurrences. No occurrence is counted in more than one record. */
-  count: number;
-  kind: AccessKind;
-  /** Omitted if the caller is unknown, or if the access covers all workspaces. */
-  workspaceId?: string;
-  /** The principal that made the request, if it is known. */
-  principalId?: string;
-  transport?: AccessTransport;
-  /** The operation, the route of a feed or sign-in, or the command that connected to the broker. */
-  operation?: string;
-  executionId?: string;
-  scheduleId?: string;
-  /** The requester of the execution or schedule. */
-  ownerId?: string;
   /** The error code that the caller received, such as `FORBIDDEN`. */
   code?: string;
+  /** The number of occurrences. No occurrence is counted in more than one record. */
+  count: number;
+  executionId?: string;
+  kind: AccessKind;
+  /** The time of the last occurrence. */
+  lastAt: string;
+  /** The operation, the route of a feed or sign-in, or the command that connected to the broker. */
+  operation?: string;
+  /** The requester of the execution or schedule. */
+  ownerId?: string;
+  /** The principal that made the request, if it is known. */
+  principalId?: string;
   /** A human-readable explanation. */
   reason?: string;
+  scheduleId?: string;
+  transport?: AccessTransport;
+  /** Omitted if the caller is unknown, or if the access covers all workspaces. */
+  workspaceId?: string;
 }
 
 export interface AccessListOutput {
@@ -117,28 +117,25 @@ export interface AccessListOutput {
  * version that a plan uses if it does not specify one. Not in the reference contract.
  */
 export interface ActionListInput {
-  /** Text to search for in an action's name, description and labels. Case-insensitive, 1 to 200 characters. */
-  text?: string;
-  skillKey?: string;
+  /** The minimum log position that the response must reflect. */
+  atLeast?: string;
+  /** The `nextCursor` from the previous response. Use the same filters. */
+  cursor?: string;
   /**
    * Lists only the actions that a draft for this execution can use. It omits those that run in their caller, and those
    * that policy denies to its requester for all inputs. The caller must be allowed to read the execution.
    */
   forExecution?: string;
+  limit?: number;
   /** Omits the actions that policy denies to the caller over MCP, whatever the inputs, time and task state. */
   omitDenied?: boolean;
-  limit?: number;
-  /** The `nextCursor` from the previous response. Use the same filters. */
-  cursor?: string;
-  /** The minimum log position that the response must reflect. */
-  atLeast?: string;
+  skillKey?: string;
+  /** Text to search for in an action's name, description and labels. Case-insensitive, 1 to 200 characters. */
+  text?: string;
 }
 
 /** The kind of side effect that an action has. */
 export type Effect = "read" | "write" | "external" | "money" | "irreversible";
-
-/** The risk level declared by the publisher. Policies and facts can raise it but never lower it. */
-export type DeclaredRisk = "low" | "medium" | "high";
 
 /** The MCP server feature that an action represents, as listed by the server. */
 export type McpListing = {
@@ -157,32 +154,26 @@ export type McpListing = {
 
 /** An input that contains an amount of money. In a pointer, `*` selects every item of an array. */
 export interface MoneyInput {
-  /** The JSON pointer of the input. */
-  pointer: string;
-  /** True if the input is in minor units, such as 1250 for 12.50 EUR. Otherwise, it is a decimal. */
-  isMinor: boolean;
   /** The JSON pointer of the ISO 4217 code. */
   currency?: string;
   /** The ISO 4217 code that applies when the inputs contain no currency. */
   defaultCurrency?: string;
+  /** True if the input is in minor units, such as 1250 for 12.50 EUR. Otherwise, it is a decimal. */
+  isMinor: boolean;
+  /** The JSON pointer of the input. */
+  pointer: string;
 }
+
+/** The risk level declared by the publisher. Policies and facts can raise it but never lower it. */
+export type DeclaredRisk = "low" | "medium" | "high";
 
 /** An action that a step can use. */
 export interface ActionSummary {
-  /** The name to use in a draft, such as `support.refunds/refund`. */
-  uses: string;
-  skillKey: string;
-  version: string;
   action: string;
+  description?: string;
+  effect: Effect;
   /** The JSON Schema of the action's inputs. */
   input: unknown;
-  /** The JSON Schema of the action's output. */
-  output: unknown;
-  effect: Effect;
-  /** The risk declared by the publisher. Policy may assign a higher risk. */
-  risk: DeclaredRisk;
-  labels: string[];
-  description?: string;
   /** Whether a worker is currently connected for the action. Omitted if the broker does not report this. */
   isServed?: boolean;
   /**
@@ -190,26 +181,35 @@ export interface ActionSummary {
    * is imported again.
    */
   isToolChanged?: boolean;
-  /** Present if the action runs in its caller, which must use `call.authorize`. */
-  runsInCaller?: boolean;
-  /** The names of the inputs that policies can read. */
-  visible?: string[];
+  labels: string[];
   /** Present if the action was imported from an MCP server. */
   mcp?: McpListing;
   /** The inputs that contain money. Present if the action declares an amount. */
   moneyInputs?: MoneyInput[];
+  /** The JSON Schema of the action's output. */
+  output: unknown;
+  /** The risk declared by the publisher. Policy may assign a higher risk. */
+  risk: DeclaredRisk;
+  /** Present if the action runs in its caller, which must use `call.authorize`. */
+  runsInCaller?: boolean;
+  skillKey: string;
+  /** The name to use in a draft, such as `support.refunds/refund`. */
+  uses: string;
+  version: string;
+  /** The names of the inputs that policies can read. */
+  visible?: string[];
 }
 
 export interface ActionListOutput {
   items: ActionSummary[];
-  /** The total number of matching items, regardless of `limit`. */
-  total: number;
   /** The cursor for the next page. Omitted on the last page. */
   nextCursor?: string;
-  /** The descriptions of the skills on this page. */
-  skillDescriptions?: Record<string, string>;
   /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
   position?: string;
+  /** The descriptions of the skills on this page. */
+  skillDescriptions?: Record<string, string>;
+  /** The total number of matching items, regardless of `limit`. */
+  total: number;
 }
 
 /**
@@ -219,204 +219,12 @@ export interface ActionListOutput {
 export interface ApprovalListInput {
   /** Whether to include approvals that only others can vote on. */
   all?: boolean;
-  executionId?: string;
-  limit?: number;
-  /** The `nextCursor` from the previous response. Use the same filters. */
-  cursor?: string;
   /** The minimum log position that the response must reflect. */
   atLeast?: string;
-}
-
-export type RiskTier = "low" | "medium" | "blocked" | "high";
-
-/** A principal or group that may vote. */
-export type Eligible = {
-  grant: string;
-} | {
-  principal: string;
-};
-
-export interface Vote {
-  /** The principal that sent the vote. */
-  by: string;
-  approvedAt: string;
-  /** The approver, if `by` acted on their behalf. */
-  onBehalfOf?: string;
-}
-
-/** The period during which a deputy may vote on a blocked step. */
-export interface DeputyPeriod {
-  who: Eligible;
-  from: string;
-  /** The end of the period, exclusive. */
-  until: string;
-}
-
-/** An item that was removed from a batch. */
-export interface DroppedItem {
-  stepId: string;
-  by: string;
-  reason: string;
-}
-
-/** The items of a batch, counted by state. */
-export interface BatchProgress {
-  /** The length of the list. */
-  items: number;
-  /** The items that completed and were not compensated. */
-  completed: number;
-  compensated: number;
-  /** The items that failed, including those with an unknown outcome. */
-  failed: number;
-  /** The items whose condition is false. */
-  skipped: number;
-  /** The items that are running or have not started. */
-  remaining: number;
-  /** The items that approvers rejected, or that a retry dropped. */
-  dropped: DroppedItem[];
-}
-
-/** A pending approval, including the values that an approver specifies in a vote. */
-export interface OpenApproval {
-  blockId: string;
-  planHash: string;
-  inputsDigest: string;
-  /** The number of distinct approvers required. */
-  quorum: number;
-  eligible: Eligible[];
-  /** Whether a vote must include the plan's hash. */
-  planHashRequired: boolean;
-  votes: Vote[];
-  expiresAt: string;
-  reason: string;
-  /** Additional approvers, each eligible for a limited period. */
-  deputies?: DeputyPeriod[];
-  /**
-   * The principals who cannot approve because they wrote or changed the inputs, or because a high-risk step acts for
-   * them. The requester is not listed.
-   */
-  excluded?: string[];
-  /** Present if the vote covers a batch. To drop one item, reject the step `<stepId>-<index>`. */
-  batch?: BatchProgress;
-}
-
-export type PartKind = "text" | "money" | "value" | "code";
-
-/** A monetary amount in minor units. For example, 12.50 EUR is 1250. */
-export interface Amount {
-  minor: number;
-  /** The ISO 4217 currency code. */
-  currency: string;
-}
-
-export interface SentencePart {
-  kind: PartKind;
-  text: string;
-  /** Present if `kind` is `money`. */
-  amount?: Amount;
-}
-
-/** Plain text, and its parts for clients that format money and distinguish values from the surrounding words. */
-export interface Sentence {
-  /** The concatenation of `parts`. */
-  text: string;
-  parts: SentencePart[];
-}
-
-/** The outcome of a call. The values that most need attention are listed first. */
-export type CallOutcome =
-  "failed" | "cancelled" | "done" | "unknown" | "waiting" | "held" | "denied" | "rejected" | "expired" | "running" |
-  "undone" | "previewed" | "not_run";
-
-export type ConfirmationMethod = "prompt" | "command" | "always" | "host" | "elicitation";
-
-/** The confirmation that replaces the approval of a call. */
-export interface ReportedConfirmation {
-  method: ConfirmationMethod;
-  /** The host, or the agent whose MCP client asked. The control plane cannot verify its report. */
-  reportedBy: string;
-  /** Whether the end user confirmed the call. Omitted until the host has reported it. */
-  isConfirmed?: boolean;
-}
-
-/** Who asks the end user of a task about its waiting calls. */
-export type ConfirmationChannel = "host" | "elicitation";
-
-/** How strongly a call resembles an attack. */
-export type WarningLevel = "routine" | "caution" | "danger";
-
-/** What to ask the end user about a waiting call. */
-export interface Question {
-  /** The ID of the call's approval request, which is valid only for its current inputs. */
-  id: string;
-  channel: ConfirmationChannel;
-  level: WarningLevel;
-  /** The warning, the call, and the origin of each target that the user did not name. The agent's text is in quotes. */
-  message: Sentence;
-}
-
-export type NextActionKind =
-  "vote" | "resolve" | "retry" | "resume" | "lift_hold" | "start" | "signal" | "resubmit" | "investigate";
-
-export interface NextAction {
-  action: NextActionKind;
-  /** One or two sentences that explain the action. */
-  text: string;
-}
-
-/**
- * A call in plain words. The summary of an execution is that of its most important call, with the outcome of the whole
- * execution. Secrets are always masked.
- */
-export interface CallSummary {
-  /** What the call does, such as `Refund 950.00 EUR to LT601010012345678901`. */
-  title: Sentence;
-  outcome: CallOutcome;
-  /** The outcome with who or what decided it, such as `Rejected by ann` or `Waiting for ann or bob`. */
-  outcomeText: string;
-  /** The time at which the call reached this outcome. */
-  at: string;
-  /** Omitted if there is no plan. */
-  stepId?: string;
-  /** The action, as `skill.key/action`. */
-  tool?: string;
-  /** The personal account with which the call runs, in words. */
-  account?: string;
-  effect?: Effect;
-  /** The money that the call moves or would have moved. For a batch, the total of the items that were not dropped. */
-  amount?: Amount;
-  /** The money that has moved and was not returned, by currency. For an execution, this includes all calls. */
-  moved?: Amount[];
-  /** The payee, path, URL or other value that the call acts on. It is also part of `title`. */
-  target?: string;
-  /** True if `title` omits input values that the caller may not read. */
-  valuesHidden?: boolean;
-  /** The deciding reason: why the call failed, was stopped, required approval or was allowed. */
-  reason?: Sentence;
-  /** Further reasons and technical details, including error codes. */
-  details?: string[];
-  /** The approvers whose votes count, including those of a standing approval. */
-  approvedBy?: string[];
-  /** The principal that rejected, cancelled, paused, held or resolved the call. */
-  decidedBy?: string;
-  /** The IDs of the policies that denied the call. */
-  deniedBy?: string[];
-  /** True if the call would have required approval without trial mode. */
-  trial?: boolean;
-  /** Present if the end user's confirmation replaces an approval. */
-  confirmation?: ReportedConfirmation;
-  /** Present while the end user can confirm the call, if the caller may read its inputs. */
-  question?: Question;
-  /** The person who answered the question, if the caller may read the call's inputs. `outcomeText` then names them. */
-  endUser?: string;
-  /** The safe next action, if someone can or must act. */
-  next?: NextAction;
-  /** The number of items, if the call is a batch. */
-  items?: number;
-  /** The batch that the call belongs to, if it is an item. */
-  itemOf?: string;
-  /** The number of further calls. Only the summary of an execution has it. */
-  otherCalls?: number;
+  /** The `nextCursor` from the previous response. Use the same filters. */
+  cursor?: string;
+  executionId?: string;
+  limit?: number;
 }
 
 /** The status of a similar step or an earlier attempt. */
@@ -425,89 +233,272 @@ export type AlikeStatus = "completed" | "waiting" | "started" | "may_have_been_d
 /** Another step with a similar effect. */
 export interface AlikeStep {
   executionId: string;
-  stepId: string;
-  status: AlikeStatus;
-  /** The time the step entered this status. */
-  since: string;
-  /** The item that it is similar to, if the request is for a batch. */
-  item?: string;
   /** True if it has the same inputs. */
   isSame?: boolean;
-}
-
-/** A step with a similar effect that an approver rejected. */
-export interface SimilarRejection {
-  executionId: string;
-  stepId: string;
-  by: string;
-  at: string;
-  /** The first 300 characters of the approver's reason, with secrets masked. */
-  reason: string;
   /** The item that it is similar to, if the request is for a batch. */
   item?: string;
-  /** True if it had the same inputs. */
-  isSame?: boolean;
-  /** True if the approver rejected its whole batch, or another step of its plan. */
-  withOthers?: boolean;
+  /** The time the step entered this status. */
+  since: string;
+  status: AlikeStatus;
+  stepId: string;
+}
+
+/** A monetary amount in minor units. For example, 12.50 EUR is 1250. */
+export interface Amount {
+  /** The ISO 4217 currency code. */
+  currency: string;
+  minor: number;
+}
+
+/** An item that was removed from a batch. */
+export interface DroppedItem {
+  by: string;
+  reason: string;
+  stepId: string;
+}
+
+/** The items of a batch, counted by state. */
+export interface BatchProgress {
+  compensated: number;
+  /** The items that completed and were not compensated. */
+  completed: number;
+  /** The items that approvers rejected, or that a retry dropped. */
+  dropped: DroppedItem[];
+  /** The items that failed, including those with an unknown outcome. */
+  failed: number;
+  /** The length of the list. */
+  items: number;
+  /** The items that are running or have not started. */
+  remaining: number;
+  /** The items whose condition is false. */
+  skipped: number;
+}
+
+/** A principal or group that may vote. */
+export type Eligible = {
+  grant: string;
+} | {
+  principal: string;
+};
+
+/** The period during which a deputy may vote on a blocked step. */
+export interface DeputyPeriod {
+  from: string;
+  /** The end of the period, exclusive. */
+  until: string;
+  who: Eligible;
+}
+
+export interface Vote {
+  approvedAt: string;
+  /** The principal that sent the vote. */
+  by: string;
+  /** The approver, if `by` acted on their behalf. */
+  onBehalfOf?: string;
+}
+
+/** A pending approval, including the values that an approver specifies in a vote. */
+export interface OpenApproval {
+  /** Present if the vote covers a batch. To drop one item, reject the step `<stepId>-<index>`. */
+  batch?: BatchProgress;
+  blockId: string;
+  /** Additional approvers, each eligible for a limited period. */
+  deputies?: DeputyPeriod[];
+  eligible: Eligible[];
+  /**
+   * The principals who cannot approve because they wrote or changed the inputs, or because the step acts for them. The
+   * requester is not listed.
+   */
+  excluded?: string[];
+  expiresAt: string;
+  inputsDigest: string;
+  planHash: string;
+  /** Whether a vote must include the plan's hash. */
+  planHashRequired: boolean;
+  /** The number of distinct approvers required. */
+  quorum: number;
+  reason: string;
+  votes: Vote[];
+}
+
+/** One value that a correction added, removed or replaced. A large value is truncated to a string. */
+export interface FieldChange {
+  after?: unknown;
+  before?: unknown;
+  /** A JSON Pointer into the inputs. */
+  path: string;
 }
 
 /** The kind of change that affected a step's inputs. */
 export type ChangeKind = "correction" | "output" | "signal";
 
-/** One value that a correction added, removed or replaced. A large value is truncated to a string. */
-export interface FieldChange {
-  /** A JSON Pointer into the inputs. */
-  path: string;
-  before?: unknown;
-  after?: unknown;
-}
-
 /** A correction of a step's inputs, or an output supplied by a principal instead of a worker. */
 export interface InputChange {
-  kind: ChangeKind;
-  /** The step that was changed: either the step awaiting approval or a step whose output it uses. */
-  stepId: string;
-  by: string;
   at: string;
-  reason?: string;
+  by: string;
   /** Up to 20 values that a correction changed. Reading them requires the same grants as `inputs`. */
   fields?: FieldChange[];
   /** Whether more values changed than are listed in `fields`. */
   hasMoreFields?: boolean;
-}
-
-/** An earlier effect of a step that runs again. */
-export interface EarlierEffect {
-  /** `completed` or `may_have_been_done`. */
-  status: AlikeStatus;
-  at: string;
-  amount?: Amount;
-  amountText?: string;
+  kind: ChangeKind;
+  reason?: string;
+  /** The step that was changed: either the step awaiting approval or a step whose output it uses. */
+  stepId: string;
 }
 
 /** A comment on an execution. */
 export interface Comment {
-  by: string;
   at: string;
+  by: string;
   text: string;
 }
 
-/** Whether a task accepts calls. */
-export type TaskStatus = "open" | "closed" | "expired" | "implicit";
-
-/** A task in a list. Fields with personal data require the same access as in `controlPlane.task.get`. */
-export interface TaskOverview {
-  taskId: string;
-  status: TaskStatus;
-  hostId: string;
-  agentId: string;
-  openedAt: string;
-  /** The first 500 characters of the user's first message. */
-  request?: string;
-  /** The first 500 characters of the user's latest message, if there are several. */
-  latestRequest?: string;
-  endUser?: string;
+/** The parts of an action's definition that help to display its inputs. */
+export interface ActionOutline {
+  /** The JSON pointers of the inputs that contain the amount and the currency. */
+  amountInputs: string[];
+  description?: string;
+  effect: Effect;
+  /** The JSON Schema of the inputs. Omitted if it is larger than 16 KiB. */
+  inputSchema?: unknown;
+  /** The inputs that contain money. Present if the action declares an amount. */
+  moneyInputs?: MoneyInput[];
+  /** The kind of each input that selects a target, by JSON pointer. Includes those that the active policy marks. */
+  sensitiveInputs: Record<string, string>;
 }
+
+/** An earlier effect of a step that runs again. */
+export interface EarlierEffect {
+  amount?: Amount;
+  amountText?: string;
+  at: string;
+  /** `completed` or `may_have_been_done`. */
+  status: AlikeStatus;
+}
+
+/**
+ * The next number that a rule compares a budget's total with, or the highest one if the total exceeds all of them. The
+ * rule's other conditions are not evaluated.
+ */
+export interface BudgetThreshold {
+  /** The threshold for display, such as `500.00 EUR` or `3 steps`. */
+  label: string;
+  policyId: string;
+  /** The total as a percentage of the threshold, rounded down. It can exceed 100. */
+  usedPercent: number;
+}
+
+export interface BudgetUsage {
+  amountText?: string;
+  /** True if the budget does not count steps for which policy requires approval. */
+  automaticOnly?: boolean;
+  count: number;
+  name: string;
+  /** Present if the active policy compares the total with a number or a named threshold. */
+  threshold?: BudgetThreshold;
+  /** The hour, day or month, such as `2026-03-02`. */
+  window: string;
+}
+
+export interface RelatedStep {
+  stepId: string;
+  /** The action, such as `support.refunds/refund`. */
+  uses: string;
+}
+
+/** A step that was allowed to start in a task. */
+export interface TaskCall {
+  executionId: string;
+  /** The position among the task's calls, starting at 1. */
+  number: number;
+  /** The action, as `skill.key/action`. */
+  uses: string;
+}
+
+/** The kinds of evidence, strongest first. */
+export type EvidenceKind = "beside_instructions" | "data_leaves" | "after_instructions";
+
+/** A sign that a call follows an injection. */
+export interface Evidence {
+  /** The call whose result contained the instructions or the data. */
+  call: TaskCall;
+  kind: EvidenceKind;
+}
+
+/** What rejecting a step does. */
+export type RejectionEffect = "stops_execution" | "drops_item" | "skips_compensation";
+
+/** Why a value is trusted although nobody stated it. */
+export type Derivation = "folder" | "site" | "chosen" | "file_name";
+
+/** A source of a value that is normally trusted. */
+export type IgnoredSource = "trusted_field" | "later_message";
+
+/** The source of a value. */
+export type Origin = "unknown" | "request" | "trusted" | "untrusted";
+
+/** Where the value of a sensitive input came from. */
+export interface InputOrigin {
+  /** The call that first returned the value, if the origin is `trusted` or `untrusted`. */
+  call?: TaskCall;
+  /** Why the value is trusted, if it is not literally in the request or in a trusted field. */
+  derived?: Derivation;
+  /** Why a source that is normally trusted was ignored. */
+  ignored?: IgnoredSource;
+  /** A JSON pointer into the step's inputs. */
+  input: string;
+  /** Whether the input does not have the structure or the size that its mark requires. The origin is then unknown. */
+  isUnreadable?: boolean;
+  kind: string;
+  /**
+   * Whether the action's input schema lacks the marked input, for example after a rename. The origin is then unknown.
+   */
+  notInSchema?: boolean;
+  origin: Origin;
+}
+
+/** The consequences of a vote. */
+export interface ApprovalImpact {
+  /** The totals that the step would reach, as of the approval request. */
+  budgets: BudgetUsage[];
+  /** The step that this one reverses. */
+  compensates?: string;
+  /** Up to 20 compensations that are due if a rejection stops the run now. */
+  compensations: RelatedStep[];
+  /** The signs that the call follows an injection, strongest first. Omitted if there are none. */
+  evidence?: Evidence[];
+  /** The amount of each item of a batch for display, in list order. Requires the same grants as `inputs`. */
+  itemAmounts?: string[];
+  /** Up to 20 steps that wait directly for this one. */
+  nextSteps: RelatedStep[];
+  onRejection: RejectionEffect;
+  /** Where the task found each sensitive value. Requires the same grants as `inputs`. */
+  origins?: InputOrigin[];
+  /** The indexes of the batch items that repeat another call of the task. */
+  repeatedItems?: number[];
+  /** The indexes of the batch items that the vote does not cover, because they have started or were corrected. */
+  uncoveredItems?: number[];
+  /** The indexes of the batch items with a sensitive value for which the task has no trusted source. */
+  untrustedItems?: number[];
+}
+
+/** A step with a similar effect that an approver rejected. */
+export interface SimilarRejection {
+  at: string;
+  by: string;
+  executionId: string;
+  /** True if it had the same inputs. */
+  isSame?: boolean;
+  /** The item that it is similar to, if the request is for a batch. */
+  item?: string;
+  /** The first 300 characters of the approver's reason, with secrets masked. */
+  reason: string;
+  stepId: string;
+  /** True if the approver rejected its whole batch, or another step of its plan. */
+  withOthers?: boolean;
+}
+
+export type RiskTier = "low" | "medium" | "blocked" | "high";
 
 export type ScopeKind = "folder" | "site" | "recipient";
 
@@ -520,159 +511,185 @@ export interface ScopeOption {
 
 /** The terms that an approver can choose for a standing approval. */
 export interface StandingOptions {
-  /** Up to 32 top-level inputs that can be named in `vary`. Empty if the caller cannot read `inputs`. */
-  vary: string[];
   /** The scopes that can be named in `scope`. */
   scopes?: ScopeOption[];
+  /** Up to 32 top-level inputs that can be named in `vary`. Empty if the caller cannot read `inputs`. */
+  vary: string[];
 }
 
-/** The parts of an action's definition that help to display its inputs. */
-export interface ActionOutline {
-  effect: Effect;
-  /** The kind of each input that selects a target, by JSON pointer. Includes those that the active policy marks. */
-  sensitiveInputs: Record<string, string>;
-  /** The JSON pointers of the inputs that contain the amount and the currency. */
-  amountInputs: string[];
-  description?: string;
-  /** The JSON Schema of the inputs. Omitted if it is larger than 16 KiB. */
-  inputSchema?: unknown;
-  /** The inputs that contain money. Present if the action declares an amount. */
-  moneyInputs?: MoneyInput[];
+export type ConfirmationMethod = "prompt" | "command" | "always" | "host" | "elicitation";
+
+/** The confirmation that replaces the approval of a call. */
+export interface ReportedConfirmation {
+  /** Whether the end user confirmed the call. Omitted until the host has reported it. */
+  isConfirmed?: boolean;
+  method: ConfirmationMethod;
+  /** The host, or the agent whose MCP client asked. The control plane cannot verify its report. */
+  reportedBy: string;
 }
 
-/** What rejecting a step does. */
-export type RejectionEffect = "stops_execution" | "drops_item" | "skips_compensation";
+export type NextActionKind =
+  "vote" | "resolve" | "retry" | "resume" | "lift_hold" | "start" | "signal" | "resubmit" | "investigate";
 
-export interface RelatedStep {
-  stepId: string;
-  /** The action, such as `support.refunds/refund`. */
-  uses: string;
+export interface NextAction {
+  action: NextActionKind;
+  /** One or two sentences that explain the action. */
+  text: string;
+}
+
+/** The outcome of a call. The values that most need attention are listed first. */
+export type CallOutcome =
+  "failed" | "cancelled" | "done" | "unknown" | "waiting" | "held" | "denied" | "rejected" | "expired" | "running" |
+  "undone" | "previewed" | "not_run";
+
+/** Who asks the end user of a task about its waiting calls. */
+export type ConfirmationChannel = "host" | "elicitation";
+
+/** How strongly a call resembles an attack. */
+export type WarningLevel = "routine" | "caution" | "danger";
+
+export type PartKind = "text" | "money" | "value" | "code";
+
+export interface SentencePart {
+  /** Present if `kind` is `money`. */
+  amount?: Amount;
+  kind: PartKind;
+  text: string;
+}
+
+/** Plain text, and its parts for clients that format money and distinguish values from the surrounding words. */
+export interface Sentence {
+  parts: SentencePart[];
+  /** The concatenation of `parts`. */
+  text: string;
+}
+
+/** What to ask the end user about a waiting call. */
+export interface Question {
+  channel: ConfirmationChannel;
+  /** The ID of the call's approval request, which is valid only for its current inputs. */
+  id: string;
+  level: WarningLevel;
+  /** The warning, the call, and the origin of each target that the user did not name. The agent's text is in quotes. */
+  message: Sentence;
 }
 
 /**
- * The next number that a rule compares a budget's total with, or the highest one if the total exceeds all of them. The
- * rule's other conditions are not evaluated.
+ * A call in plain words. The summary of an execution is that of its most important call, with the outcome of the whole
+ * execution. Secrets are always masked.
  */
-export interface BudgetThreshold {
-  policyId: string;
-  /** The threshold for display, such as `500.00 EUR` or `3 steps`. */
-  label: string;
-  /** The total as a percentage of the threshold, rounded down. It can exceed 100. */
-  usedPercent: number;
-}
-
-export interface BudgetUsage {
-  name: string;
-  /** The hour, day or month, such as `2026-03-02`. */
-  window: string;
-  count: number;
-  amountText?: string;
-  /** True if the budget does not count steps for which policy requires approval. */
-  automaticOnly?: boolean;
-  /** Present if the active policy compares the total with a number or a named threshold. */
-  threshold?: BudgetThreshold;
-}
-
-/** The source of a value. */
-export type Origin = "unknown" | "request" | "trusted" | "untrusted";
-
-/** A step that was allowed to start in a task. */
-export interface TaskCall {
-  /** The position among the task's calls, starting at 1. */
-  number: number;
-  executionId: string;
+export interface CallSummary {
+  /** The personal account with which the call runs, in words. */
+  account?: string;
+  /** The money that the call moves or would have moved. For a batch, the total of the items that were not dropped. */
+  amount?: Amount;
+  /** The approvers whose votes count, including those of a standing approval. */
+  approvedBy?: string[];
+  /** The time at which the call reached this outcome. */
+  at: string;
+  /** Present if the end user's confirmation replaces an approval. */
+  confirmation?: ReportedConfirmation;
+  /** The principal that rejected, cancelled, paused, held or resolved the call. */
+  decidedBy?: string;
+  /** The IDs of the policies that denied the call. */
+  deniedBy?: string[];
+  /** Further reasons and technical details, including error codes. */
+  details?: string[];
+  effect?: Effect;
+  /** The person who answered the question, if the caller may read the call's inputs. `outcomeText` then names them. */
+  endUser?: string;
+  /** The batch that the call belongs to, if it is an item. */
+  itemOf?: string;
+  /** The number of items, if the call is a batch. */
+  items?: number;
+  /** The money that has moved and was not returned, by currency. For an execution, this includes all calls. */
+  moved?: Amount[];
+  /** The safe next action, if someone can or must act. */
+  next?: NextAction;
+  /** The number of further calls. Only the summary of an execution has it. */
+  otherCalls?: number;
+  outcome: CallOutcome;
+  /** The outcome with who or what decided it, such as `Rejected by ann` or `Waiting for ann or bob`. */
+  outcomeText: string;
+  /** Present while the end user can confirm the call, if the caller may read its inputs. */
+  question?: Question;
+  /** The deciding reason: why the call failed, was stopped, required approval or was allowed. */
+  reason?: Sentence;
+  /** Omitted if there is no plan. */
+  stepId?: string;
+  /** The payee, path, URL or other value that the call acts on. It is also part of `title`. */
+  target?: string;
+  /** What the call does, such as `Refund 950.00 EUR to LT601010012345678901`. */
+  title: Sentence;
   /** The action, as `skill.key/action`. */
-  uses: string;
+  tool?: string;
+  /** True if the call would have required approval without trial mode. */
+  trial?: boolean;
+  /** True if `title` omits input values that the caller may not read. */
+  valuesHidden?: boolean;
 }
 
-/** A source of a value that is normally trusted. */
-export type IgnoredSource = "trusted_field" | "later_message";
+/** Whether a task accepts calls. */
+export type TaskStatus = "open" | "closed" | "expired" | "implicit";
 
-/** Why a value is trusted although nobody stated it. */
-export type Derivation = "folder" | "site" | "chosen" | "file_name";
-
-/** Where the value of a sensitive input came from. */
-export interface InputOrigin {
-  /** A JSON pointer into the step's inputs. */
-  input: string;
-  kind: string;
-  origin: Origin;
-  /** The call that first returned the value, if the origin is `trusted` or `untrusted`. */
-  call?: TaskCall;
-  /** Why a source that is normally trusted was ignored. */
-  ignored?: IgnoredSource;
-  /**
-   * Whether the action's input schema lacks the marked input, for example after a rename. The origin is then unknown.
-   */
-  notInSchema?: boolean;
-  /** Whether the input does not have the structure or the size that its mark requires. The origin is then unknown. */
-  isUnreadable?: boolean;
-  /** Why the value is trusted, if it is not literally in the request or in a trusted field. */
-  derived?: Derivation;
-}
-
-/** The kinds of evidence, strongest first. */
-export type EvidenceKind = "beside_instructions" | "data_leaves" | "after_instructions";
-
-/** A sign that a call follows an injection. */
-export interface Evidence {
-  kind: EvidenceKind;
-  /** The call whose result contained the instructions or the data. */
-  call: TaskCall;
-}
-
-/** The consequences of a vote. */
-export interface ApprovalImpact {
-  onRejection: RejectionEffect;
-  /** Up to 20 steps that wait directly for this one. */
-  nextSteps: RelatedStep[];
-  /** Up to 20 compensations that are due if a rejection stops the run now. */
-  compensations: RelatedStep[];
-  /** The totals that the step would reach, as of the approval request. */
-  budgets: BudgetUsage[];
-  /** The step that this one reverses. */
-  compensates?: string;
-  /** Where the task found each sensitive value. Requires the same grants as `inputs`. */
-  origins?: InputOrigin[];
-  /** The signs that the call follows an injection, strongest first. Omitted if there are none. */
-  evidence?: Evidence[];
-  /** The amount of each item of a batch for display, in list order. Requires the same grants as `inputs`. */
-  itemAmounts?: string[];
-  /** The indexes of the batch items that the vote does not cover, because they have started or were corrected. */
-  uncoveredItems?: number[];
-  /** The indexes of the batch items with a sensitive value for which the task has no trusted source. */
-  untrustedItems?: number[];
-  /** The indexes of the batch items that repeat another call of the task. */
-  repeatedItems?: number[];
+/** A task in a list. Fields with personal data require the same access as in `controlPlane.task.get`. */
+export interface TaskOverview {
+  agentId: string;
+  endUser?: string;
+  hostId: string;
+  /** The first 500 characters of the user's latest message, if there are several. */
+  latestRequest?: string;
+  openedAt: string;
+  /** The first 500 characters of the user's first message. */
+  request?: string;
+  status: TaskStatus;
+  taskId: string;
 }
 
 /** A step that is waiting for approval. */
 export interface ApprovalSummary {
-  executionId: string;
-  stepId: string;
-  riskTier: RiskTier;
-  openedAt: string;
-  approval: OpenApproval;
-  /**
-   * Whether the caller's approval would count now. A caller listed in `approval.excluded` can only reject or correct
-   * the step.
-   */
-  mayVote: boolean;
-  /** The call in plain words. */
-  summary?: CallSummary;
+  action?: string;
+  /** The MCP client that made the call for the user `actorId`, by its own unverified name. */
+  actorClient?: string;
   /** The requester, who cannot vote on the execution. */
   actorId?: string;
   /** The principal that submitted the request on behalf of `actorId`, if any. It cannot vote either. */
   actorVia?: string;
-  /** The MCP client that made the call for the user `actorId`, by its own unverified name. */
-  actorClient?: string;
-  text?: string;
-  uses?: string;
-  action?: string;
+  /**
+   * Possible duplicates: other steps in the workspace from the last seven days with a similar effect. They have the
+   * same action and inputs, or pay the same amount to the same payee. Lists up to ten, newest first. For a batch, lists
+   * one for every item that has any.
+   */
+  alike?: AlikeStep[];
+  /** The number of possible duplicates. For a batch, the number of items that have any. */
+  alikeCount?: number;
   /** The amount of money that the step moves. */
   amount?: Amount;
   /** The amount for display, such as `24.50 EUR`. Clients should not format `amount` themselves. */
   amountText?: string;
+  approval: OpenApproval;
+  /**
+   * The time the requester disconnected, if it has not reconnected. The requester might no longer be waiting for the
+   * result.
+   */
+  callerDisconnectedAt?: string;
+  /**
+   * Changes that affected the inputs after the request was submitted, oldest first. For a compensation, this includes
+   * corrections of the step that it reverses.
+   */
+  changes?: InputChange[];
+  /** The total number of comments on the execution. */
+  commentCount?: number;
+  /** The last five comments on the execution, oldest first. */
+  comments?: Comment[];
+  /** The action, as described by the skill version that the plan uses. */
+  definition?: ActionOutline;
+  /** Effects that earlier attempts of this step had or may have had. */
+  earlierEffects?: EarlierEffect[];
+  executionId: string;
+  /** True if the step will not start after its approval, because a hold covers it. */
+  held?: boolean;
+  impact?: ApprovalImpact;
   /**
    * The inputs that the action would receive. Returned only to the requester and to callers with both `trace.read` and
    * `trace.payloads`.
@@ -685,75 +702,58 @@ export interface ApprovalSummary {
   /** True if secrets in `inputs` are masked. Use `revealSecrets` of `controlPlane.execution.get` to see them. */
   inputsAreMasked?: boolean;
   /**
-   * Possible duplicates: other steps in the workspace from the last seven days with a similar effect. They have the
-   * same action and inputs, or pay the same amount to the same payee. Lists up to ten, newest first. For a batch, lists
-   * one for every item that has any.
+   * Whether the caller's approval would count now. A caller listed in `approval.excluded` can only reject or correct
+   * the step.
    */
-  alike?: AlikeStep[];
-  /** The number of possible duplicates. For a batch, the number of items that have any. */
-  alikeCount?: number;
-  /**
-   * The steps with a similar effect that an approver rejected in the last 30 days. Lists up to ten, newest first. For a
-   * batch, lists one for every item that has any.
-   */
-  rejections?: SimilarRejection[];
-  /** The number of such rejections. For a batch, the number of items that have any. */
-  rejectionCount?: number;
-  /**
-   * The time the requester disconnected, if it has not reconnected. The requester might no longer be waiting for the
-   * result.
-   */
-  callerDisconnectedAt?: string;
-  /** True if `actorId` or `actorVia` has been revoked. */
-  requesterRevoked?: boolean;
-  /** True if the step will not start after its approval, because a hold covers it. */
-  held?: boolean;
+  mayVote: boolean;
+  openedAt: string;
   /**
    * True if fewer principals can approve the step than its quorum requires. Absent if users of an identity provider may
    * be eligible, because their number is unknown.
    */
   quorumUnreachable?: boolean;
+  /** The number of such rejections. For a batch, the number of items that have any. */
+  rejectionCount?: number;
   /**
-   * Changes that affected the inputs after the request was submitted, oldest first. For a compensation, this includes
-   * corrections of the step that it reverses.
+   * The steps with a similar effect that an approver rejected in the last 30 days. Lists up to ten, newest first. For a
+   * batch, lists one for every item that has any.
    */
-  changes?: InputChange[];
-  /** Effects that earlier attempts of this step had or may have had. */
-  earlierEffects?: EarlierEffect[];
-  /** The last five comments on the execution, oldest first. */
-  comments?: Comment[];
-  /** The total number of comments on the execution. */
-  commentCount?: number;
-  /** The execution's task, which may be implicit. */
-  taskId?: string;
-  /** The execution's task, if a host opened it. */
-  task?: TaskOverview;
+  rejections?: SimilarRejection[];
+  /** True if `actorId` or `actorVia` has been revoked. */
+  requesterRevoked?: boolean;
+  riskTier: RiskTier;
   /** True if the step runs in the requester's own process. It cannot run after its task has ended. */
   runsInCaller?: boolean;
   /** Present if a vote on the step can create a standing approval. */
   standing?: StandingOptions;
-  /** The action, as described by the skill version that the plan uses. */
-  definition?: ActionOutline;
-  impact?: ApprovalImpact;
+  stepId: string;
+  /** The call in plain words. */
+  summary?: CallSummary;
+  /** The execution's task, if a host opened it. */
+  task?: TaskOverview;
+  /** The execution's task, which may be implicit. */
+  taskId?: string;
+  text?: string;
+  uses?: string;
 }
 
 export interface ApprovalListOutput {
   items: ApprovalSummary[];
-  /** The total number of matching items, regardless of `limit`. */
-  total: number;
   /** The cursor for the next page. Omitted on the last page. */
   nextCursor?: string;
   /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
   position?: string;
+  /** The total number of matching items, regardless of `limit`. */
+  total: number;
 }
 
-/** The character before the decimal places of a number. */
-export type DecimalMark = "point" | "comma";
+export type AmountUnit = "major" | "minor";
 
 /** The order of day, month and year in a date such as 01/02/2026. */
 export type DateOrder = "dmy" | "mdy";
 
-export type AmountUnit = "major" | "minor";
+/** The character before the decimal places of a number. */
+export type DecimalMark = "point" | "comma";
 
 /** What to do with rows that are hidden or filtered out in an XLSX file. */
 export type HiddenRows = "include" | "skip";
@@ -763,41 +763,77 @@ export type HiddenRows = "include" | "skip";
  * starting anything. Specify either `tool` or `playbook`. Not in the reference contract.
  */
 export interface BatchPreviewInput {
-  /** The file in base64: up to 8 MiB and 10,000 rows. */
-  file: string;
-  /** The action to call for each row, as `skill.key/action`. */
-  tool?: string;
-  /** The playbook that receives the rows. */
-  playbook?: string;
-  /** The playbook's parameter for the rows. Required if it has several lists. */
-  list?: string;
-  /** The playbook's other parameters. */
-  params?: Record<string, unknown>;
+  /** The unit of the amounts in the file. */
+  amountUnit?: AmountUnit;
   /**
    * Maps a field to the name or letter of its column, or to an empty string for none. Other fields are matched by name.
    */
   columns?: Record<string, string>;
-  /** Maps a field to its value in every row. */
-  values?: Record<string, string>;
-  sheet?: string;
-  /** The line with the column names, starting at 1, or 0 if there is none. */
-  headerLine?: number;
+  dateOrder?: DateOrder;
+  decimal?: DecimalMark;
   /** The encoding of a CSV file, such as `windows-1250`. */
   encoding?: string;
-  decimal?: DecimalMark;
-  dateOrder?: DateOrder;
-  /** The IANA time zone of times that have no offset. */
-  timeZone?: string;
-  /** The unit of the amounts in the file. */
-  amountUnit?: AmountUnit;
+  /** The file in base64: up to 8 MiB and 10,000 rows. */
+  file: string;
+  /** The line with the column names, starting at 1, or 0 if there is none. */
+  headerLine?: number;
   hiddenRows?: HiddenRows;
+  /** The playbook's parameter for the rows. Required if it has several lists. */
+  list?: string;
+  /** The playbook's other parameters. */
+  params?: Record<string, unknown>;
+  /** The playbook that receives the rows. */
+  playbook?: string;
+  sheet?: string;
   /** Returns a `submission` of the valid rows even if other rows are invalid. */
   skipBadRows?: boolean;
+  /** The IANA time zone of times that have no offset. */
+  timeZone?: string;
+  /** The action to call for each row, as `skill.key/action`. */
+  tool?: string;
+  /** Maps a field to its value in every row. */
+  values?: Record<string, string>;
+}
+
+export interface CellError {
+  /** The column's name, or else its letter. */
+  column?: string;
+  /** The problem and its fix. */
+  message: string;
+  value?: string;
+}
+
+export interface BadRow {
+  errors: CellError[];
+  line: number;
+}
+
+export interface Column {
+  /** True if no field reads the column. */
+  ignored: boolean;
+  letter: string;
+  /** Empty if the column has no header. */
+  name: string;
+}
+
+export interface FieldMapping {
+  /** The letter of the field's column. */
+  column?: string;
+  /** True if the field is a currency that is read from the amounts or from their header. */
+  fromAmount?: boolean;
+  /** The field's path, such as `payee.account`. */
+  name: string;
+  required: boolean;
+  title?: string;
+  /** The unit in which the column's amounts were read. */
+  unit?: AmountUnit;
+  /** The field's value in every row. */
+  value?: string;
 }
 
 export interface Choice {
-  value: string;
   label: string;
+  value: string;
 }
 
 /** An input of `batch.preview`. */
@@ -806,57 +842,21 @@ export type PreviewSetting =
   "amountUnit" | "hiddenRows";
 
 export interface PreviewProblem {
-  message: string;
   /** The possible values of `setting`, if they are known. */
   choices: Choice[];
-  /** The input that settles the problem. */
-  setting?: PreviewSetting;
   /** The field that needs a column or a value. */
   field?: string;
-}
-
-export interface Column {
-  letter: string;
-  /** Empty if the column has no header. */
-  name: string;
-  /** True if no field reads the column. */
-  ignored: boolean;
-}
-
-export interface FieldMapping {
-  /** The field's path, such as `payee.account`. */
-  name: string;
-  required: boolean;
-  title?: string;
-  /** The letter of the field's column. */
-  column?: string;
-  /** The field's value in every row. */
-  value?: string;
-  /** The unit in which the column's amounts were read. */
-  unit?: AmountUnit;
-  /** True if the field is a currency that is read from the amounts or from their header. */
-  fromAmount?: boolean;
+  message: string;
+  /** The input that settles the problem. */
+  setting?: PreviewSetting;
 }
 
 export interface SampleRow {
+  /** The values that are money, by field. */
+  amounts: Record<string, Amount>;
   line: number;
   /** The converted values for display, by field. */
   values: Record<string, string>;
-  /** The values that are money, by field. */
-  amounts: Record<string, Amount>;
-}
-
-export interface CellError {
-  /** The problem and its fix. */
-  message: string;
-  /** The column's name, or else its letter. */
-  column?: string;
-  value?: string;
-}
-
-export interface BadRow {
-  line: number;
-  errors: CellError[];
 }
 
 export interface SkippedRow {
@@ -865,39 +865,27 @@ export interface SkippedRow {
 }
 
 export interface BatchPreviewOutput {
-  /** What must be settled before the batch can start. */
-  problems: PreviewProblem[];
-  warnings: string[];
-  /** The sheets of an XLSX file. */
-  sheets: string[];
+  badRows: BadRow[];
   columns: Column[];
   fields: FieldMapping[];
+  headerLine?: number;
+  /** What must be settled before the batch can start. */
+  problems: PreviewProblem[];
   /** The number of valid rows. */
   rows: number;
-  /** The total of the valid rows in each currency. */
-  totals: Amount[];
   /** The first valid rows. */
   sample: SampleRow[];
-  badRows: BadRow[];
-  /** Titles, totals and other rows that are not items. */
-  skippedRows: SkippedRow[];
   /** The sheet that was read. */
   sheet?: string;
-  headerLine?: number;
+  /** The sheets of an XLSX file. */
+  sheets: string[];
+  /** Titles, totals and other rows that are not items. */
+  skippedRows: SkippedRow[];
   /** The fields to add to an `intent.submit` request. Present if the batch can start. */
   submission?: Record<string, unknown>;
-}
-
-/** A tool's signature. */
-export interface ProposedAction {
-  /** The JSON Schema of the tool's arguments. */
-  input: unknown;
-  description?: string;
-}
-
-/** Tools that an application proposes for installation. It cannot specify their effects or risks. */
-export interface Proposal {
-  actions: Record<string, ProposedAction>;
+  /** The total of the valid rows in each currency. */
+  totals: Amount[];
+  warnings: string[];
 }
 
 /** A host's statement that it runs a call only with the end user's confirmation. */
@@ -907,101 +895,113 @@ export interface Confirmation {
   prefix?: string;
 }
 
+/** A tool's signature. */
+export interface ProposedAction {
+  description?: string;
+  /** The JSON Schema of the tool's arguments. */
+  input: unknown;
+}
+
+/** Tools that an application proposes for installation. It cannot specify their effects or risks. */
+export interface Proposal {
+  actions: Record<string, ProposedAction>;
+}
+
 /**
  * `controlPlane.call.authorize`: Requests permission to run a tool in the caller's own process. The call becomes a one-
  * step plan. Run the tool only if the decision is `allowed`, and then send `call.report`.
  */
 export interface CallAuthorizeInput {
-  /** A skill with the entry point `caller`. */
-  skillKey: string;
   action: string;
-  inputs: Record<string, unknown>;
+  /** An ID that stays the same when a paused run resumes, such as the model's tool call ID. */
+  callId?: string;
+  /** If `false`, a call that could run stays `pending` and waits for its `caller`. Defaults to `true`. */
+  claim?: boolean;
   /**
-   * A random string that identifies this call. Use a new one for each call, and the same one when you repeat the
-   * request.
+   * Offers the end user's confirmation instead of an approval. Requires a task token. It is used only if the response
+   * has `confirm`.
    */
-  token: string;
+  confirmation?: Confirmation;
   /** The execution of an earlier `pending` response, to continue waiting for it. */
   executionId?: string;
-  /** How long to wait for an approver, a hold or a concurrency limit. Defaults to 0. */
-  waitMs?: number;
-  /**
-   * Whether to evaluate the call even if an identical one is running or has an unknown outcome. This is always the case
-   * for reads.
-   */
-  repeat?: boolean;
-  /**
-   * The caller's tools. Recorded for an administrator if the action is not installed, or if the installed action has
-   * another schema that rejects the inputs.
-   */
-  proposal?: Proposal;
+  inputs: Record<string, unknown>;
   /**
    * A file that the active policy bundle must contain, such as `coding.cedar`. If it is missing, the request is
    * rejected. Use it for tools that the general policies do not restrict enough.
    */
   policyFile?: string;
   /**
-   * Offers the end user's confirmation instead of an approval. Requires a task token. It is used only if the response
-   * has `confirm`.
+   * The caller's tools. Recorded for an administrator if the action is not installed, or if the installed action has
+   * another schema that rejects the inputs.
    */
-  confirmation?: Confirmation;
-  /** An ID that stays the same when a paused run resumes, such as the model's tool call ID. */
-  callId?: string;
+  proposal?: Proposal;
+  /**
+   * Whether to evaluate the call even if an identical one is running or has an unknown outcome. This is always the case
+   * for reads.
+   */
+  repeat?: boolean;
   /**
    * Whether the call may have been requested before. It then continues the execution of its `callId`, and does not run
    * twice.
    */
   resume?: boolean;
-  /** If `false`, a call that could run stays `pending` and waits for its `caller`. Defaults to `true`. */
-  claim?: boolean;
+  /** A skill with the entry point `caller`. */
+  skillKey: string;
+  /**
+   * A random string that identifies this call. Use a new one for each call, and the same one when you repeat the
+   * request.
+   */
+  token: string;
+  /** How long to wait for an approver, a hold or a concurrency limit. Defaults to 0. */
+  waitMs?: number;
 }
 
 /** What the caller must do with a call. */
 export type CallDecision = "allowed" | "pending" | "denied" | "unknown" | "completed";
+
+/** The settings that an administrator distributes to the hooks of coding agents. */
+export interface HookSettings {
+  /** Additional command definitions, as up to 64 KiB of YAML. Only the hook parses them. */
+  commands?: string;
+  /** Whether a hook allows inspection while the control plane is unreachable, and records those calls later. */
+  offlineInspection?: boolean;
+}
 
 /** An external condition that an execution is waiting for. */
 export type WaitingFor =
   "draft" | "start" | "approval" | "resume" | "retry" | "completion" | "time" | "hold" | "signal" | "capacity" |
   "connection" | "caller";
 
-/** The settings that an administrator distributes to the hooks of coding agents. */
-export interface HookSettings {
-  /** Whether a hook allows inspection while the control plane is unreachable, and records those calls later. */
-  offlineInspection?: boolean;
-  /** Additional command definitions, as up to 64 KiB of YAML. Only the hook parses them. */
-  commands?: string;
-}
-
 export interface CallAuthorizeOutput {
-  executionId: string;
-  decision: CallDecision;
-  /** If `allowed` or `hasRun`: the inputs to run the tool with. An approver may have corrected them. */
-  inputs?: unknown;
-  /** If `allowed`: the time at which a missing report becomes an unknown outcome. */
-  reportBy?: string;
   /** If `allowed`: the number of this attempt. It exceeds 1 after an interruption or a retry. */
   attempt?: number;
-  /** If `completed`: the recorded output. */
-  output?: unknown;
-  /** Why the tool must not run now, or needs the confirmation. */
-  reason?: string;
-  /** If `pending`: present if an identical call is running. Repeating this one later would run the tool again. */
-  isDuplicate?: boolean;
-  /** If `pending`: present if a hold keeps the call from starting. */
-  isHeld?: boolean;
-  /** If `pending`: what the execution is waiting for. */
-  waitingFor?: WaitingFor[];
-  /** If `completed`: present if this `callId` has already run and reported the output. */
-  hasRun?: boolean;
   /**
    * If `allowed`: present if the tool may run only with the end user's confirmation. Without it, report the error
    * `NOT_CONFIRMED`.
    */
   confirm?: boolean;
+  decision: CallDecision;
+  executionId: string;
+  /** If `completed`: present if this `callId` has already run and reported the output. */
+  hasRun?: boolean;
   /** The `hook` section of the active bundle. Present if there is one and the request has `policyFile`. */
   hook?: HookSettings;
+  /** If `allowed` or `hasRun`: the inputs to run the tool with. An approver may have corrected them. */
+  inputs?: unknown;
+  /** If `pending`: present if an identical call is running. Repeating this one later would run the tool again. */
+  isDuplicate?: boolean;
+  /** If `pending`: present if a hold keeps the call from starting. */
+  isHeld?: boolean;
+  /** If `completed`: the recorded output. */
+  output?: unknown;
   /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
   position?: string;
+  /** Why the tool must not run now, or needs the confirmation. */
+  reason?: string;
+  /** If `allowed`: the time at which a missing report becomes an unknown outcome. */
+  reportBy?: string;
+  /** If `pending`: what the execution is waiting for. */
+  waitingFor?: WaitingFor[];
 }
 
 /** The reported outcome of an asynchronous step. */
@@ -1012,21 +1012,21 @@ export type ReportedOutcome = "completed" | "failed";
  * used.
  */
 export interface CallReportInput {
-  executionId: string;
-  /** The token that the call was authorized with. */
-  token: string;
-  outcome: ReportedOutcome;
-  /** The output of a completed call. */
-  output?: unknown;
+  /** A human-readable error message for a failed call. */
+  error?: string;
   /**
    * A stable error code for a failed call. After `CALLER_INTERRUPTED` without an effect, the call keeps its approval
    * and can be authorized again.
    */
   errorCode?: string;
-  /** A human-readable error message for a failed call. */
-  error?: string;
+  executionId: string;
   /** For a failed call: `false` if it certainly had no effect, so that it can be repeated. Defaults to `true`. */
   mayHaveBeenDone?: boolean;
+  outcome: ReportedOutcome;
+  /** The output of a completed call. */
+  output?: unknown;
+  /** The token that the call was authorized with. */
+  token: string;
 }
 
 /** The status of an execution. */
@@ -1036,9 +1036,9 @@ export type Status =
 
 export interface CallReportOutput {
   executionId: string;
-  status: Status;
   /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
   position?: string;
+  status: Status;
 }
 
 /**
@@ -1046,13 +1046,13 @@ export interface CallReportOutput {
  * wait for this continue. Only a user can call it. Not in the reference contract.
  */
 export interface ConnectionAddInput {
-  skill: string;
   /** The query string with which the tool's sign-in returned. */
   callback?: string;
-  /** The caller's API key. Only the tool's bridge stores it. */
-  key?: string;
   /** Principals that may use the account when they act for the caller. */
   hosts?: string[];
+  /** The caller's API key. Only the tool's bridge stores it. */
+  key?: string;
+  skill: string;
 }
 
 export interface AllowedHost {
@@ -1063,12 +1063,12 @@ export interface AllowedHost {
 
 /** A user's connection to their own account at a tool. */
 export interface Connection {
-  id: string;
   /** The account's unique name at the tool, if the tool states it. */
   account?: string;
+  connectedAt: string;
   /** The principals that may use the account when they act for the user. */
   hosts: AllowedHost[];
-  connectedAt: string;
+  id: string;
 }
 
 export interface ConnectionAddOutput {
@@ -1090,19 +1090,21 @@ export interface ConnectionListInput {
 
 /** What a step needs from its user before it can run with their account. */
 export interface ConnectionNeed {
-  user: string;
-  skill: string;
-  /** Whether the user must connect an account, because they have none or its credential has expired. */
-  mustConnect: boolean;
   /** The hosts that the user must allow. */
   hosts: string[];
+  /** Whether the user must connect an account, because they have none or its credential has expired. */
+  mustConnect: boolean;
+  skill: string;
+  user: string;
+  /** Whether the user has a connection that the tool did not accept. */
+  wasRejected?: boolean;
 }
 
 export interface PersonalTool {
-  skill: string;
   connection?: Connection;
-  /** Present while the execution `executionId` is waiting for the caller. */
+  /** Present while the execution `executionId`, or else one of the caller's own, is waiting for the caller. */
   need?: ConnectionNeed;
+  skill: string;
 }
 
 export interface ConnectionListOutput {
@@ -1116,9 +1118,9 @@ export interface ConnectionListOutput {
  * call it. Not in the reference contract.
  */
 export interface ConnectionRevokeInput {
-  skill: string;
   /** Keeps the connection, and only stops this host from using it. */
   host?: string;
+  skill: string;
 }
 
 export interface ConnectionRevokeOutput {
@@ -1134,9 +1136,9 @@ export interface ConnectionRevokeOutput {
  * it. Not in the reference contract.
  */
 export interface ConnectionStartInput {
-  skill: string;
   /** The URL to which the tool's sign-in returns. */
   redirectUri: string;
+  skill: string;
 }
 
 export interface ConnectionStartOutput {
@@ -1154,23 +1156,23 @@ export interface ErasureCancelInput {
 export type ErasureStatus = "pending" | "completed" | "cancelled";
 
 export interface ErasureRequest {
-  name: string;
-  status: ErasureStatus;
-  /** The principal that first made the request. */
-  requestedBy: string;
-  reason: string;
-  requestedAt: string;
-  /** The time of the last extension, erasure or cancellation. */
-  updatedAt: string;
-  pending: string[];
   /** The number of targets that have been erased. */
   erased: number;
+  name: string;
+  pending: string[];
+  reason: string;
+  requestedAt: string;
+  /** The principal that first made the request. */
+  requestedBy: string;
+  status: ErasureStatus;
+  /** The time of the last extension, erasure or cancellation. */
+  updatedAt: string;
 }
 
 export interface ErasureCancelOutput {
-  request: ErasureRequest;
   /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
   position?: string;
+  request: ErasureRequest;
 }
 
 /**
@@ -1183,18 +1185,18 @@ export interface ErasureListInput {
 }
 
 export interface ErasureCandidate {
-  /** The target, or the kind and ID of data that can never be erased. */
-  id: string;
-  /** Whether `id` is a valid target for `erasure.request`. */
-  isTarget: boolean;
   /** The number of executions that would be erased. */
   executions: number;
-  /** Why the data cannot be erased now. */
-  obstacle?: string;
   /** The location and surroundings of a search value. Secrets are not masked. */
   found?: string;
+  /** The target, or the kind and ID of data that can never be erased. */
+  id: string;
   /** True if the value is only part of a longer word, which may identify someone else. */
   isPartial?: boolean;
+  /** Whether `id` is a valid target for `erasure.request`. */
+  isTarget: boolean;
+  /** Why the data cannot be erased now. */
+  obstacle?: string;
 }
 
 export interface ErasureListOutput {
@@ -1211,10 +1213,10 @@ export interface ErasureListOutput {
 export interface ErasurePreviewInput {
   /** Values of 4 to 256 characters. A search also requires the grants `evidence.read` and `execution.read`. */
   containing?: string[];
-  targets?: string[];
+  cursor?: string;
   /** Whether to ignore unknown outcomes and open incidents. */
   includeUnresolved?: boolean;
-  cursor?: string;
+  targets?: string[];
 }
 
 export interface ErasurePreviewOutput {
@@ -1232,18 +1234,18 @@ export interface ErasurePreviewOutput {
  * until the next erasure run. Not in the reference contract.
  */
 export interface ErasureRequestInput {
-  name: string;
-  targets: string[];
-  /** Kept permanently, like the name, so it must not identify the data subject. */
-  reason: string;
   /** Whether to erase executions that have an unknown outcome or an open incident. */
   includeUnresolved?: boolean;
+  name: string;
+  /** Kept permanently, like the name, so it must not identify the data subject. */
+  reason: string;
+  targets: string[];
 }
 
 export interface ErasureRequestOutput {
-  request: ErasureRequest;
   /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
   position?: string;
+  request: ErasureRequest;
 }
 
 /**
@@ -1257,64 +1259,64 @@ export interface EventListInput {
    * before it, for example after a restore.
    */
   cursor?: string;
+  /** Omits the events of other executions, and budget events. It does not filter catalog events. */
+  executionId?: string;
+  /** Whether to return the hashes that are needed to verify the events against a checkpoint. */
+  includeOmitted?: boolean;
+  limit?: number;
+  /** Omits events before this time. */
+  since?: string;
+  /** Filters by event name, such as `execution.approved`. */
+  types?: string[];
+  /** Omits events at or after this time. */
+  until?: string;
   /**
    * The log position to stop at. To read a consistent snapshot, pass the `position` of the first page. Defaults to the
    * current end of the log.
    */
   upTo?: string;
-  /** Omits the events of other executions, and budget events. It does not filter catalog events. */
-  executionId?: string;
-  /** Filters by event name, such as `execution.approved`. */
-  types?: string[];
-  /** Omits events before this time. */
-  since?: string;
-  /** Omits events at or after this time. */
-  until?: string;
-  /** Whether to return the hashes that are needed to verify the events against a checkpoint. */
-  includeOmitted?: boolean;
   /** Whether to wait a few seconds for new events if `cursor` is at the end of the log. Ignored with `upTo`. */
   wait?: boolean;
-  limit?: number;
 }
 
 /** An event exactly as stored. */
 export interface StoredEvent {
-  stream: string;
-  sequence: number;
-  subject: string;
   /** The headers, as name-value pairs. */
   headers: unknown[][];
   /** The base64-encoded payload. */
   payload: string;
+  sequence: number;
   /** The time the event was stored, according to the broker's clock. */
   storedAt?: string;
+  stream: string;
+  subject: string;
 }
 
 /** Consecutive events that were omitted, represented only by their hashes. */
 export interface OmittedEvents {
-  stream: string;
-  /** The sequence number of the first event. */
-  sequence: number;
   /** The RFC 6962 leaf hash of each event. */
   leaves: string[];
+  /** The sequence number of the first event. */
+  sequence: number;
+  stream: string;
 }
 
 export interface EventListOutput {
+  /** The cursor for the next page. On the last page, it can be saved to read newer events later. */
+  cursor: string;
+  /** Whether `cursor` is before `position`. */
+  hasMore: boolean;
   /**
    * The events. A page can be empty even if `hasMore` is true. Events that the server cannot decode are returned
    * regardless of `types`, `since` and `until`.
    */
   items: StoredEvent[];
-  /** The cursor for the next page. On the last page, it can be saved to read newer events later. */
-  cursor: string;
-  /** Whether `cursor` is before `position`. */
-  hasMore: boolean;
-  /** The number of streams that executions are partitioned across. */
-  streams: number;
   /** The events in this page's range that are not in `items`. Present if `includeOmitted` is true. */
   omitted?: OmittedEvents[];
   /** The log position that the list stops at. */
   position?: string;
+  /** The number of streams that executions are partitioned across. */
+  streams: number;
 }
 
 /**
@@ -1322,26 +1324,26 @@ export interface EventListOutput {
  * later whether events were changed, removed or inserted.
  */
 export interface EvidenceCheckpointInput {
+  /** The minimum log position that the response must reflect. */
+  atLeast?: string;
   /**
    * The `position` of an earlier checkpoint. The response then proves that the current log extends that checkpoint.
    */
   since?: string;
-  /** The minimum log position that the response must reflect. */
-  atLeast?: string;
 }
 
 export interface EvidenceCheckpointOutput {
   /** A signed note that contains each stream's event count and the Merkle root of its event hashes. */
   checkpoint: string;
+  /** An RFC 6962 consistency proof for each stream in `since` that still contains at least as many events. */
+  consistency?: Record<string, string[]>;
+  /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
+  position?: string;
   /**
    * The verification key, as reported by the control plane. To verify the checkpoint, obtain the key from an
    * independent source.
    */
   verifier: string;
-  /** An RFC 6962 consistency proof for each stream in `since` that still contains at least as many events. */
-  consistency?: Record<string, string[]>;
-  /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
-  position?: string;
 }
 
 /**
@@ -1349,45 +1351,45 @@ export interface EvidenceCheckpointOutput {
  * decisions were based on, exactly as stored. Each event has a proof of inclusion in a signed checkpoint.
  */
 export interface EvidenceGetInput {
+  /** The minimum log position that the response must reflect. */
+  atLeast?: string;
   executionId: string;
   /**
    * The `position` of a saved checkpoint. The response then proves that the current log extends that checkpoint.
    */
   since?: string;
-  /** The minimum log position that the response must reflect. */
-  atLeast?: string;
 }
 
 /** A stored event with its inclusion proof. */
 export interface Proved {
-  stream: string;
-  sequence: number;
-  subject: string;
   /** The headers, as name-value pairs. */
   headers: unknown[][];
   /** The base64-encoded payload. */
   payload: string;
   /** The RFC 6962 inclusion proof for leaf `sequence - 1`. */
   proof: string[];
+  sequence: number;
   /** The time the event was stored, according to the broker's clock. It is not covered by any proof. */
   storedAt?: string;
+  stream: string;
+  subject: string;
 }
 
 export interface EvidenceGetOutput {
-  workspaceId: string;
-  executionId: string;
   /**
    * The checkpoint in the format of `controlPlane.evidence.checkpoint`, with an additional line attesting that
    * `entries` is complete.
    */
   checkpoint: string;
-  verifier: string;
-  /** The events: skills and policies first, then the execution. Each stream's events are in log order. */
-  entries: Proved[];
   /** Consistency proofs, as returned by `controlPlane.evidence.checkpoint`. */
   consistency?: Record<string, string[]>;
+  /** The events: skills and policies first, then the execution. Each stream's events are in log order. */
+  entries: Proved[];
+  executionId: string;
   /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
   position?: string;
+  verifier: string;
+  workspaceId: string;
 }
 
 /**
@@ -1395,62 +1397,62 @@ export interface EvidenceGetOutput {
  * `controlPlane.execution.cancel`.
  */
 export interface ExecutionAbortInput {
-  runId: string;
   /** The acting principal. Specifying anyone other than the caller requires the `act-as` grant. */
   abortedBy: string;
   reason?: string;
+  runId: string;
 }
 
 export interface ExecutionAbortOutput {
-  runId: string;
-  status: Status;
   abortedAt: string;
   executionId?: string;
   /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
   position?: string;
+  runId: string;
+  status: Status;
 }
 
 /** An approver's request to also allow later calls of the same action in the same task. */
 export interface StandingRequest {
-  /** The number of later calls to allow. Defaults to 1,000. */
-  uses?: number;
   /** How long after the vote to allow them. Defaults to 24 hours. */
   forMs?: number;
-  /** The top-level inputs that may differ. Sensitive values never may, and an amount may only be lower. */
-  vary?: string[];
   /** Extends the approval to the call's folder, site or recipient. All inputs that select no target may then differ. */
   scope?: ScopeKind;
+  /** The number of later calls to allow. Defaults to 1,000. */
+  uses?: number;
+  /** The top-level inputs that may differ. Sensitive values never may, and an amount may only be lower. */
+  vary?: string[];
 }
 
 /** `controlPlane.execution.approve`: Casts a vote to approve a blocked step. */
 export interface ExecutionApproveInput {
-  executionId: string;
-  stepId: string;
   /** The approver. Specifying anyone other than the caller requires the `act-as` grant. */
   approvedBy: string;
+  /** The round of voting that the vote applies to. Defaults to the open round. */
+  blockId?: string;
+  executionId: string;
+  /** The digest of the inputs that the approver reviewed. */
+  inputsDigest?: string;
   note?: string;
   /** The hash of the plan that the approver reviewed. Required if the risk tier is `high`. */
   planHash?: string;
-  /** The digest of the inputs that the approver reviewed. */
-  inputsDigest?: string;
-  /** The round of voting that the vote applies to. Defaults to the open round. */
-  blockId?: string;
   /**
    * Also allows later calls of the action in the same task, if every approver of this step requests that. Rejected if
    * the step is high risk or belongs to no task.
    */
   standing?: StandingRequest;
+  stepId: string;
 }
 
 export interface ExecutionApproveOutput {
-  executionId: string;
-  stepId: string;
-  status: Status;
   approvedAt: string;
   blockId?: string;
+  executionId: string;
   planHash?: string;
   /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
   position?: string;
+  status: Status;
+  stepId: string;
 }
 
 /** The state of the client that submitted an execution. */
@@ -1468,27 +1470,27 @@ export interface ExecutionCallerReportInput {
 
 export interface ExecutionCallerReportOutput {
   executionId: string;
-  status: Status;
   /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
   position?: string;
+  status: Status;
 }
 
 /**
  * `controlPlane.execution.cancel`: Cancels an execution. No new steps start, and steps in flight are allowed to finish.
  */
 export interface ExecutionCancelInput {
-  executionId: string;
   /** The acting principal. Specifying anyone other than the caller requires the `act-as` grant. */
   cancelledBy: string;
+  executionId: string;
   reason?: string;
 }
 
 export interface ExecutionCancelOutput {
-  executionId: string;
-  status: Status;
   cancelledAt: string;
+  executionId: string;
   /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
   position?: string;
+  status: Status;
 }
 
 /**
@@ -1496,11 +1498,11 @@ export interface ExecutionCancelOutput {
  * it were requested individually. No run ID is needed, because the latest run is used.
  */
 export interface ExecutionCancelManyInput {
+  /** The acting principal. Specifying anyone other than the caller requires the `act-as` grant. */
+  by?: string;
   executionIds: string | string[];
   /** The reason, recorded in each execution's history. */
   reason?: string;
-  /** The acting principal. Specifying anyone other than the caller requires the `act-as` grant. */
-  by?: string;
 }
 
 /** Whether a request was applied. */
@@ -1508,16 +1510,16 @@ export type OutcomeResult = "refused" | "done" | "unknown";
 
 /** The outcome of the request for one execution. */
 export interface Outcome {
-  executionId: string;
-  result: OutcomeResult;
-  /** The execution's status after the request. Omitted if the request was not applied. */
-  status?: Status;
-  /** The run that the request applied to. For a retry, this is the new run. */
-  runId?: string;
   /** The error code that the individual operation would return. Omitted if the request was applied. */
   code?: string;
   /** A human-readable description of the error. */
   detail?: string;
+  executionId: string;
+  result: OutcomeResult;
+  /** The run that the request applied to. For a retry, this is the new run. */
+  runId?: string;
+  /** The execution's status after the request. Omitted if the request was not applied. */
+  status?: Status;
 }
 
 export interface ExecutionCancelManyOutput {
@@ -1537,8 +1539,8 @@ export interface ExecutionCommentInput {
 }
 
 export interface ExecutionCommentOutput {
-  executionId: string;
   commentedAt: string;
+  executionId: string;
   /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
   position?: string;
 }
@@ -1548,59 +1550,44 @@ export interface ExecutionCommentOutput {
  * evaluates the new inputs, and voting starts again. Not in the reference contract.
  */
 export interface ExecutionCorrectInput {
+  blockId?: string;
   executionId: string;
-  stepId: string;
   /** The complete inputs of the step, with secrets as references. */
   inputs: Record<string, unknown>;
-  /** The reason for the correction, shown to the requester. */
-  reason: string;
-  blockId?: string;
   /** The digest of the inputs that the caller reviewed. */
   inputsDigest?: string;
+  /** The reason for the correction, shown to the requester. */
+  reason: string;
+  stepId: string;
 }
 
 export interface ExecutionCorrectOutput {
-  executionId: string;
-  stepId: string;
-  status: Status;
   correctedAt: string;
+  executionId: string;
   /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
   position?: string;
+  status: Status;
+  stepId: string;
 }
 
 /** `controlPlane.execution.get`: Returns an execution and its steps. */
 export interface ExecutionGetInput {
+  /** The minimum log position that the response must reflect. */
+  atLeast?: string;
   executionId: string;
   /**
    * Whether to include each step's inputs and output. Also requires the `trace.read` and `trace.payloads` grants,
    * unless the caller is the requester.
    */
   includePayloads?: boolean;
+  /** Whether to include `summary` and `calls`. Their titles contain inputs if the caller may read those. */
+  includeSummaries?: boolean;
   /**
    * Whether to return secrets unmasked. Requires the same grants as `includePayloads`, and is recorded in the access
    * log. Nothing is masked for the requester.
    */
   revealSecrets?: boolean;
-  /** Whether to include `summary` and `calls`. Their titles contain inputs if the caller may read those. */
-  includeSummaries?: boolean;
-  /** The minimum log position that the response must reflect. */
-  atLeast?: string;
 }
-
-/**
- * A placeholder that exists only for compatibility with the reference contract. This control plane never sets it.
- */
-export interface LaneState {
-  laneKey?: string;
-  laneStatus?: string;
-  lanePhase?: string;
-  ownerRole?: string;
-  evidenceBundleCount?: number;
-  pendingApprovalCount?: number;
-  recommendedNextLane?: string;
-}
-
-export type ActorType = "user" | "service" | "agent";
 
 /** The task that a credential is limited to. */
 export interface TaskScope {
@@ -1609,13 +1596,17 @@ export interface TaskScope {
   subtask?: number;
 }
 
+export type ActorType = "user" | "service" | "agent";
+
 /** The principal that performed an action, with the grants it held at that time. */
 export interface Actor {
-  type: ActorType;
-  id: string;
+  /**
+   * Present if the user `id` signed in to an MCP client: the client's name for itself. The actor is then an agent that
+   * acts for that user.
+   */
+  client?: string;
   grants: string[];
-  /** The principal that acted on behalf of this one using the `act-as` grant, if any. */
-  via?: string;
+  id: string;
   /**
    * Present if `id` or `via` previously belonged to a revoked principal: the catalog sequence at which the name was
    * last reassigned. It distinguishes this actor from earlier ones with the same name.
@@ -1623,226 +1614,9 @@ export interface Actor {
   nameSince?: number;
   /** Present if the actor used a task token. `id` is then the agent, and `via` is the host that opened the task. */
   task?: TaskScope;
-  /**
-   * Present if the user `id` signed in to an MCP client: the client's name for itself. The actor is then an agent that
-   * acts for that user.
-   */
-  client?: string;
-}
-
-/** Who advances an execution from one stage to the next. */
-export type Start = "auto" | "manual";
-
-/** The execution mode of a run. */
-export type Mode = "autonomous" | "assist" | "observe";
-
-/** The scheduled occurrence that an intent was submitted for. */
-export interface Occurrence {
-  id: string;
-  /** The scheduled time of the run. The intent may have been received later. */
-  at: string;
-  /** The earlier run that was still in progress. Present only if this run was skipped because of it. */
-  after?: string;
-}
-
-/** The policy verdict on a step or plan. Values are ordered from least to most strict. */
-export type Verdict = "autonomous" | "blocked" | "assist";
-
-/** The status of a step. */
-export type StepStatus =
-  "pending" | "started" | "retry_wait" | "completed" | "failed" | "compensated" | "proposed" | "permitted" | "blocked"
-  | "waiting" | "skipped";
-
-/** The attempts of a step that have an unknown outcome. */
-export interface Doubt {
-  /** The attempts that received no response, or a response that left the outcome unknown. */
-  attempts: number[];
-  /** The time the first of these attempts ended. */
-  since: string;
-  /** A human-readable description of the problem and how to resolve it. */
-  message: string;
-}
-
-/** A vote for or against a step. */
-export interface CastVote {
-  /** The principal that sent the vote. */
-  by: string;
-  approves: boolean;
-  at: string;
-  /** The approver, if `by` acted on their behalf. */
-  onBehalfOf?: string;
-}
-
-/** An operator's resolution of a step that failed or has an unknown outcome. */
-export type Resolution = "done" | "not_done" | "retry";
-
-/** An operator's resolution of a step that failed or had an unknown outcome. */
-export interface Resolved {
-  resolution: Resolution;
-  by: string;
-  at: string;
-  reason: string;
-  /** The run that failed. */
-  runId: string;
-}
-
-/** A record of who corrected a step's inputs, and why. */
-export interface Corrected {
-  by: string;
-  at: string;
-  reason: string;
-}
-
-/** An entry of a bundle's `concurrency` field. */
-export interface ConcurrencyLimit {
-  /** The skill, as `skill.key`, or the action, as `skill.key/action`. */
-  of: string;
-  /** The maximum number of simultaneous calls. */
-  max: number;
-}
-
-/** A step's wait for a slot. */
-export interface Queued {
-  limit: ConcurrencyLimit;
-  since: string;
-}
-
-/** The account with which a step runs. */
-export interface UsedConnection {
-  connectionId: string;
-  user: string;
-  /** The account's unique name at the tool, if the tool states it. */
-  account?: string;
-}
-
-export interface StepSummary {
-  id: string;
-  uses: string;
-  action: string;
-  status: StepStatus;
-  /** The number of attempts, including takeovers. */
-  attempts: number;
-  /** Present while the step's outcome is unknown. */
-  mayHaveBeenDone?: Doubt;
-  verdict?: Verdict;
-  tier?: RiskTier;
-  /** The reasons for the verdict. */
-  reasons?: string[];
-  /** Present if the step would require approval without trial mode. */
-  trial?: boolean;
-  /** Present if the end user's confirmation replaces an approval. */
-  confirmation?: ReportedConfirmation;
-  inputsDigest?: string;
-  /** Present while the step is waiting for approval. */
-  approval?: OpenApproval;
-  nextAttemptAt?: string;
-  /** The deadline of the current attempt, or the time at which a timed wait ends. */
-  dueAt?: string;
-  /**
-   * The error code of the last failed attempt, also while a retry is pending. It is `NO_WORKER` while the step waits
-   * for a worker. If this step stopped the run, the code gives the reason.
-   */
-  errorCode?: string;
-  errorMessage?: string;
-  /** The step's position in the plan, starting at 0. Each step comes after the steps it depends on. */
-  order?: number;
-  /** The steps that must complete before this one starts. */
-  needs?: string[];
-  /** The steps that must either complete or be skipped before this one starts. */
-  after?: string[];
-  /** The step's condition. If it is false, the step is skipped. */
-  when?: string;
-  /** The step that this one compensates for, if the run fails or is cancelled after that step was performed. */
-  undoes?: string;
-  /** The reason the step was skipped. Present if its condition was false or a step that it needs was skipped. */
-  skippedBecause?: string;
-  /**
-   * The time the step most recently started waiting for approval. This field, `startedAt`, `endedAt` and `votes`
-   * describe the current run, or the earlier run that completed the step.
-   */
-  blockedAt?: string;
-  /** The time the first attempt started. */
-  startedAt?: string;
-  /** The time the step completed, was skipped, or failed permanently. */
-  endedAt?: string;
-  /** The votes cast when the step was last blocked. They remain available after the decision. */
-  votes?: CastVote[];
-  /** Whether the step's outcome can be recorded with `execution.resolve`. */
-  mayResolve?: boolean;
-  /** The most recent resolution that an operator recorded for the step. */
-  resolved?: Resolved;
-  /** Present if a user replaced the inputs specified in the plan. */
-  corrected?: Corrected;
-  /**
-   * The number of differences between the completed step's output and the action's output schema. Omitted if there are
-   * none. Use `includePayloads` to list them.
-   */
-  outputDeviations?: number;
-  /** Present while the step is waiting for a tool that is unreachable or rate-limited. */
-  awaitsTool?: boolean;
-  /** Present while the step is waiting for a free slot of a concurrency limit. */
-  queued?: Queued;
-  /** Present while the step is waiting for its user to connect an account, until `dueAt`. */
-  awaitedConnection?: ConnectionNeed;
-  /** The personal account that the open approval request covers, or that the last attempt used. */
-  connection?: UsedConnection;
-  /** Present while the step is waiting for its caller to claim it, until `dueAt`. */
-  awaitsCaller?: boolean;
-  /** Present if the step is a completed read, which has no side effects. */
-  completedRead?: boolean;
-  /**
-   * Present if the step completed after another attempt had an unknown outcome. That attempt may have taken effect,
-   * which the output does not necessarily show.
-   */
-  repeatedAfterUnknown?: boolean;
-  /** The name of the signal that the step is waiting for, if any. */
-  awaitedSignal?: string;
-  /** The tool's question that the requester has yet to answer. The step's `values` contain it. */
-  awaitedAnswer?: string;
-  /** The effects of this step's earlier completions, before `execution.retry` ran it again, oldest first. */
-  earlierEffects?: EarlierEffect[];
-  /** Present if the step failed and the run continued, as its `onFailure` specifies. */
-  continued?: boolean;
-  /** Present if the step is a batch whose list is known. */
-  batch?: BatchProgress;
-  /** The batch that the step belongs to, if it is an item or the compensation of one. */
-  itemOf?: string;
-  /**
-   * True in a preview if the verdict may change once the outputs of other steps, or the task facts of items, are known.
-   */
-  provisional?: boolean;
-}
-
-/** An active pause. */
-export interface Pause {
-  by: string;
-  at: string;
-  reason?: string;
-}
-
-/** An active hold. */
-export interface Hold {
-  /** The scope of the hold: `all`, `skill:<key>`, `publisher:<id>` or `actor:<id>`. */
-  scope: string;
-  /**
-   * Present if revoking the principal in `scope` placed the hold: 1 for the first revocation of that ID, 2 for the
-   * second, and so on. The hold covers only the principal that was revoked, and not others with the same ID.
-   */
-  revocation?: number;
-  placedBy: string;
-  placedAt: string;
-  reason?: string;
-  /**
-   * Whether the hold was placed in the `global` workspace. Such a hold covers every workspace and can be lifted only in
-   * `global`.
-   */
-  everywhere?: boolean;
-}
-
-/** The steps of an execution that are waiting for a hold to be lifted. */
-export interface HeldSteps {
-  hold: Hold;
-  steps: string[];
+  type: ActorType;
+  /** The principal that acted on behalf of this one using the `act-as` grant, if any. */
+  via?: string;
 }
 
 /** The reason an execution did not complete. */
@@ -1853,105 +1627,302 @@ export interface Failure {
   stepId?: string;
 }
 
+/** An active hold. */
+export interface Hold {
+  /**
+   * Whether the hold was placed in the `global` workspace. Such a hold covers every workspace and can be lifted only in
+   * `global`.
+   */
+  everywhere?: boolean;
+  placedAt: string;
+  placedBy: string;
+  reason?: string;
+  /**
+   * Present if revoking the principal in `scope` placed the hold: 1 for the first revocation of that ID, 2 for the
+   * second, and so on. The hold covers only the principal that was revoked, and not others with the same ID.
+   */
+  revocation?: number;
+  /** The scope of the hold: `all`, `skill:<key>`, `publisher:<id>` or `actor:<id>`. */
+  scope: string;
+}
+
+/** The steps of an execution that are waiting for a hold to be lifted. */
+export interface HeldSteps {
+  hold: Hold;
+  steps: string[];
+}
+
+/**
+ * A placeholder that exists only for compatibility with the reference contract. This control plane never sets it.
+ */
+export interface LaneState {
+  evidenceBundleCount?: number;
+  laneKey?: string;
+  lanePhase?: string;
+  laneStatus?: string;
+  ownerRole?: string;
+  pendingApprovalCount?: number;
+  recommendedNextLane?: string;
+}
+
+/** The execution mode of a run. */
+export type Mode = "autonomous" | "assist" | "observe";
+
+/** An active pause. */
+export interface Pause {
+  at: string;
+  by: string;
+  reason?: string;
+}
+
+/** The scheduled occurrence that an intent was submitted for. */
+export interface Occurrence {
+  /** The earlier run that was still in progress. Present only if this run was skipped because of it. */
+  after?: string;
+  /** The scheduled time of the run. The intent may have been received later. */
+  at: string;
+  id: string;
+}
+
+/** Who advances an execution from one stage to the next. */
+export type Start = "auto" | "manual";
+
+/** The account with which a step runs. */
+export interface UsedConnection {
+  /** The account's unique name at the tool, if the tool states it. */
+  account?: string;
+  connectedAt: string;
+  connectionId: string;
+  user: string;
+}
+
+/** A record of who corrected a step's inputs, and why. */
+export interface Corrected {
+  at: string;
+  by: string;
+  reason: string;
+}
+
+/** The attempts of a step that have an unknown outcome. */
+export interface Doubt {
+  /** The attempts that received no response, or a response that left the outcome unknown. */
+  attempts: number[];
+  /** A human-readable description of the problem and how to resolve it. */
+  message: string;
+  /** The time the first of these attempts ended. */
+  since: string;
+}
+
+/** An entry of a bundle's `concurrency` field. */
+export interface ConcurrencyLimit {
+  /** The maximum number of simultaneous calls. */
+  max: number;
+  /** The skill, as `skill.key`, or the action, as `skill.key/action`. */
+  of: string;
+}
+
+/** A step's wait for a slot. */
+export interface Queued {
+  limit: ConcurrencyLimit;
+  since: string;
+}
+
+/** An operator's resolution of a step that failed or has an unknown outcome. */
+export type Resolution = "done" | "not_done" | "retry";
+
+/** An operator's resolution of a step that failed or had an unknown outcome. */
+export interface Resolved {
+  at: string;
+  by: string;
+  reason: string;
+  resolution: Resolution;
+  /** The run that failed. */
+  runId: string;
+}
+
+/** The status of a step. */
+export type StepStatus =
+  "pending" | "started" | "retry_wait" | "completed" | "failed" | "compensated" | "proposed" | "permitted" | "blocked"
+  | "waiting" | "skipped";
+
+/** The policy verdict on a step or plan. Values are ordered from least to most strict. */
+export type Verdict = "autonomous" | "blocked" | "assist";
+
+/** A vote for or against a step. */
+export interface CastVote {
+  approves: boolean;
+  at: string;
+  /** The principal that sent the vote. */
+  by: string;
+  /** The approver, if `by` acted on their behalf. */
+  onBehalfOf?: string;
+}
+
+export interface StepSummary {
+  action: string;
+  /** The steps that must either complete or be skipped before this one starts. */
+  after?: string[];
+  /** Present while the step is waiting for approval. */
+  approval?: OpenApproval;
+  /** The number of attempts, including takeovers. */
+  attempts: number;
+  /** The tool's question that the requester has yet to answer. The step's `values` contain it. */
+  awaitedAnswer?: string;
+  /** Present while the step is waiting for its user to connect an account, until `dueAt`. */
+  awaitedConnection?: ConnectionNeed;
+  /** The name of the signal that the step is waiting for, if any. */
+  awaitedSignal?: string;
+  /** Present while the step is waiting for its caller to claim it, until `dueAt`. */
+  awaitsCaller?: boolean;
+  /** Present while the step is waiting for a tool that is unreachable or rate-limited. */
+  awaitsTool?: boolean;
+  /** Present if the step is a batch whose list is known. */
+  batch?: BatchProgress;
+  /**
+   * The time the step most recently started waiting for approval. This field, `startedAt`, `endedAt` and `votes`
+   * describe the current run, or the earlier run that completed the step.
+   */
+  blockedAt?: string;
+  /** Present if the step is a completed read, which has no side effects. */
+  completedRead?: boolean;
+  /** Present if the end user's confirmation replaces an approval. */
+  confirmation?: ReportedConfirmation;
+  /** The personal account that the open approval request covers, or that the last attempt used. */
+  connection?: UsedConnection;
+  /** Present if the step failed and the run continued, as its `onFailure` specifies. */
+  continued?: boolean;
+  /** Present if a user replaced the inputs specified in the plan. */
+  corrected?: Corrected;
+  /** The deadline of the current attempt, or the time at which a timed wait ends. */
+  dueAt?: string;
+  /** The effects of this step's earlier completions, before `execution.retry` ran it again, oldest first. */
+  earlierEffects?: EarlierEffect[];
+  /** The time the step completed, was skipped, or failed permanently. */
+  endedAt?: string;
+  /**
+   * The error code of the last failed attempt, also while a retry is pending. It is `NO_WORKER` while the step waits
+   * for a worker. If this step stopped the run, the code gives the reason.
+   */
+  errorCode?: string;
+  errorMessage?: string;
+  id: string;
+  inputsDigest?: string;
+  /** The batch that the step belongs to, if it is an item or the compensation of one. */
+  itemOf?: string;
+  /** Present while the step's outcome is unknown. */
+  mayHaveBeenDone?: Doubt;
+  /** Whether the step's outcome can be recorded with `execution.resolve`. */
+  mayResolve?: boolean;
+  /** The steps that must complete before this one starts. */
+  needs?: string[];
+  nextAttemptAt?: string;
+  /** The step's position in the plan, starting at 0. Each step comes after the steps it depends on. */
+  order?: number;
+  /**
+   * The number of differences between the completed step's output and the action's output schema. Omitted if there are
+   * none. Use `includePayloads` to list them.
+   */
+  outputDeviations?: number;
+  /**
+   * True in a preview if the verdict may change once the outputs of other steps, or the task facts of items, are known.
+   */
+  provisional?: boolean;
+  /** Present while the step is waiting for a free slot of a concurrency limit. */
+  queued?: Queued;
+  /** The reasons for the verdict. */
+  reasons?: string[];
+  /**
+   * Present if the step completed after another attempt had an unknown outcome. That attempt may have taken effect,
+   * which the output does not necessarily show.
+   */
+  repeatedAfterUnknown?: boolean;
+  /** The most recent resolution that an operator recorded for the step. */
+  resolved?: Resolved;
+  /** The reason the step was skipped. Present if its condition was false or a step that it needs was skipped. */
+  skippedBecause?: string;
+  /** The time the first attempt started. */
+  startedAt?: string;
+  status: StepStatus;
+  tier?: RiskTier;
+  /** Present if the step would require approval without trial mode. */
+  trial?: boolean;
+  /** The step that this one compensates for, if the run fails or is cancelled after that step was performed. */
+  undoes?: string;
+  uses: string;
+  verdict?: Verdict;
+  /** The votes cast when the step was last blocked. They remain available after the decision. */
+  votes?: CastVote[];
+  /** The step's condition. If it is false, the step is skipped. */
+  when?: string;
+}
+
 /** The current state of an execution, derived from its events. */
 export interface ExecutionRecord {
-  executionId: string;
-  status: Status;
+  /** The requester. */
+  actor?: Actor;
+  /** The time the requester disconnected, if it has not reconnected and the execution is unfinished. */
+  callerDisconnectedAt?: string;
+  channelKey?: string;
+  /** The time the requester collected the result. */
+  collectedAt?: string;
+  /** The last 50 comments, oldest first. */
+  comments?: Comment[];
   createdAt: string;
-  updatedAt: string;
+  deadlineAt?: string;
+  /** The time at which the wait for a draft or a manual start times out. */
+  dueAt?: string;
+  executionId: string;
+  failure?: Failure;
+  /** The reasons the plan was rejected. */
+  findings?: Finding[];
+  /** The holds that are blocking the execution's steps. */
+  held?: HeldSteps[];
+  intentId?: string;
+  lane?: LaneState;
   /**
    * The steps with an unknown outcome. A step is listed until an attempt succeeds or its outcome is reported.
    */
   mayHaveBeenDone?: string[];
-  intentId?: string;
-  planId?: string;
-  runId?: string;
-  riskTier?: RiskTier;
-  requiresApproval?: boolean;
-  lane?: LaneState;
-  text?: string;
-  /** The requester. */
-  actor?: Actor;
-  channelKey?: string;
-  start?: Start;
+  /** Whether the execution can be retried. Present if it failed. */
+  mayRetry?: boolean;
   mode?: Mode;
-  deadlineAt?: string;
-  /** The schedule that submitted the execution. */
-  schedule?: Occurrence;
-  /** The task that the execution belongs to. */
-  taskId?: string;
-  /** The plan's deterministic hash. */
-  planHash?: string;
-  verdict?: Verdict;
-  policyVersion?: string;
-  /** The steps, ordered by ID. The completed items of a batch are omitted, except for the latest ones. */
-  steps?: StepSummary[];
   /** The steps that have side effects but no compensation, in a plan that compensates other steps. */
   notUndone?: string[];
+  /** Present while the run is paused. */
+  paused?: Pause;
+  /** The plan's deterministic hash. */
+  planHash?: string;
+  planId?: string;
+  policyVersion?: string;
+  requiresApproval?: boolean;
+  riskTier?: RiskTier;
+  runId?: string;
+  /** The schedule that submitted the execution. */
+  schedule?: Occurrence;
+  start?: Start;
+  status: Status;
+  /** The steps, ordered by ID. The completed items of a batch are omitted, except for the latest ones. */
+  steps?: StepSummary[];
+  /** The reason the execution is stopping. Present while steps in flight finish. */
+  stopping?: Failure;
+  /** The task that the execution belongs to. */
+  taskId?: string;
+  text?: string;
   /**
    * The compensation steps that a retry runs again. Present if the execution failed and its rollback is incomplete.
    */
   unfinishedCompensations?: string[];
+  updatedAt: string;
+  verdict?: Verdict;
+  /** The number of events that this record is derived from. */
+  version?: number;
   /**
    * The external conditions that the execution is waiting for. Work pending in the control plane's own services is not
    * listed.
    */
   waitingFor?: WaitingFor[];
-  /** Present while the run is paused. */
-  paused?: Pause;
-  /** The holds that are blocking the execution's steps. */
-  held?: HeldSteps[];
-  /** The last 50 comments, oldest first. */
-  comments?: Comment[];
-  /** The time the requester disconnected, if it has not reconnected and the execution is unfinished. */
-  callerDisconnectedAt?: string;
-  /** The time the requester collected the result. */
-  collectedAt?: string;
-  /** The time at which the wait for a draft or a manual start times out. */
-  dueAt?: string;
-  /** The reason the execution is stopping. Present while steps in flight finish. */
-  stopping?: Failure;
-  /** Whether the execution can be retried. Present if it failed. */
-  mayRetry?: boolean;
-  failure?: Failure;
-  /** The reasons the plan was rejected. */
-  findings?: Finding[];
   /** The compiler's warnings about the plan. */
   warnings?: Finding[];
-  /** The number of events that this record is derived from. */
-  version?: number;
-}
-
-export type QuestionKind = "elicitation" | "sampling";
-
-/** A tool's question, and its answer. */
-export interface ToolQuestion {
-  questionId: string;
-  kind: QuestionKind;
-  /** The parameters of `elicitation/create` or `sampling/createMessage`. */
-  request: unknown;
-  askedAt: string;
-  expiresAt: string;
-  answeredAt?: string;
-  /** Omitted if the requester has not answered, or could not. */
-  response?: unknown;
-}
-
-/** The inputs and output of a step, if known. */
-export interface StepValues {
-  stepId: string;
-  /** The inputs, with references to outputs resolved. Secrets appear by name. */
-  inputs?: unknown;
-  output?: unknown;
-  /**
-   * The tool's result in its own protocol, if the worker sent one. If the step has not completed, this is the result of
-   * the last failure.
-   */
-  native?: unknown;
-  /** Differences between the output and the action's output schema. */
-  deviations?: Finding[];
-  /** The tool's questions and their answers, oldest first. */
-  questions?: ToolQuestion[];
 }
 
 /** The state that an explanation describes. The values that most need attention are listed first. */
@@ -1963,29 +1934,55 @@ export type Standing =
 /** A one-sentence explanation of an execution's state. */
 export interface Explained {
   kind: Standing;
-  /** The sentence. Names are enclosed in backticks, and timestamps appear exactly as in `since` and `until`. */
-  text: string;
-  /** The operations that a user can call now to advance the execution. */
-  operations: string[];
-  /** The step that the explanation refers to. */
-  stepId?: string;
-  since?: string;
-  /** The time at which the wait ends automatically. */
-  until?: string;
   /** One sentence that describes how to advance the execution. */
   next?: string;
+  /** The operations that a user can call now to advance the execution. */
+  operations: string[];
+  since?: string;
+  /** The step that the explanation refers to. */
+  stepId?: string;
+  /** The sentence. Names are enclosed in backticks, and timestamps appear exactly as in `since` and `until`. */
+  text: string;
+  /** The time at which the wait ends automatically. */
+  until?: string;
+}
+
+export type QuestionKind = "elicitation" | "sampling";
+
+/** A tool's question, and its answer. */
+export interface ToolQuestion {
+  answeredAt?: string;
+  askedAt: string;
+  expiresAt: string;
+  kind: QuestionKind;
+  questionId: string;
+  /** The parameters of `elicitation/create` or `sampling/createMessage`. */
+  request: unknown;
+  /** Omitted if the requester has not answered, or could not. */
+  response?: unknown;
+}
+
+/** The inputs and output of a step, if known. */
+export interface StepValues {
+  /** Differences between the output and the action's output schema. */
+  deviations?: Finding[];
+  /** The inputs, with references to outputs resolved. Secrets appear by name. */
+  inputs?: unknown;
+  /**
+   * The tool's result in its own protocol, if the worker sent one. If the step has not completed, this is the result of
+   * the last failure.
+   */
+  native?: unknown;
+  output?: unknown;
+  /** The tool's questions and their answers, oldest first. */
+  questions?: ToolQuestion[];
+  stepId: string;
 }
 
 export interface ExecutionGetOutput {
-  execution: ExecutionRecord;
-  /** The execution in plain words. */
-  summary?: CallSummary;
   /** Each call in plain words, in the order of the plan. A compensation is listed once it is due. */
   calls?: CallSummary[];
-  /** The inputs and output of each step. Present if `includePayloads` is set. */
-  values?: StepValues[];
-  /** True if secrets were replaced by `[MASKED SECRET]`. */
-  secretsMasked?: boolean;
+  execution: ExecutionRecord;
   /**
    * A human-readable explanation of what the execution is waiting for and how to unblock it. Contains at least one
    * sentence, most urgent first.
@@ -1993,6 +1990,12 @@ export interface ExecutionGetOutput {
   explanation?: Explained[];
   /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
   position?: string;
+  /** True if secrets were replaced by `[MASKED SECRET]`. */
+  secretsMasked?: boolean;
+  /** The execution in plain words. */
+  summary?: CallSummary;
+  /** The inputs and output of each step. Present if `includePayloads` is set. */
+  values?: StepValues[];
 }
 
 /** The sort order of a list of executions. */
@@ -2003,38 +2006,41 @@ export type Sort = "createdAt" | "updatedAt";
  * specified filters. A filter with several values matches any of them.
  */
 export interface ExecutionListInput {
-  /** The workspace. It must match the workspace of the caller's credential. */
-  workspaceId?: string;
-  status?: Status;
-  limit?: number;
-  /** The number of items to skip. Cannot be combined with `cursor`. */
-  offset?: number;
+  /** Filters by requester. */
+  actorId?: string;
+  /** The minimum log position that the response must reflect. */
+  atLeast?: string;
+  /** Filters by the intent's channel. */
+  channelKey?: string;
+  /** Whether to include `counts` in the response. */
+  countByStatus?: boolean;
+  /** Returns only executions created at or after this time. */
+  createdFrom?: string;
+  /** Returns only executions created before this time. */
+  createdTo?: string;
   /**
    * The `nextCursor` from the previous response. Use the same filters. Unlike with `offset`, executions created between
    * requests do not cause items to be repeated or skipped.
    */
   cursor?: string;
-  /** Filters by any of these statuses, in addition to `status`. */
-  statuses?: Status | Status[];
-  verdict?: Verdict | Verdict[];
-  riskTier?: RiskTier | RiskTier[];
-  /** Filters by a skill that the plan uses. */
-  skillKey?: string;
-  /** Filters by requester. */
-  actorId?: string;
-  /** Filters by requester, and also matches what this principal requested on behalf of others. */
-  ownerId?: string;
-  /** Filters by the intent's channel. */
-  channelKey?: string;
-  /** Filters by the schedule that submitted the execution. */
-  scheduleId?: string;
-  /** Filters by task, which may be implicit. */
-  taskId?: string;
-  waitingFor?: WaitingFor | WaitingFor[];
+  /** Filters by the `errorCode` of failed or rejected executions. */
+  errorCode?: string | string[];
+  /** Filters by execution ID. The other filters still apply. */
+  executionId?: string | string[];
+  /** Whether to include the `summary` of each execution. */
+  includeSummaries?: boolean;
+  limit?: number;
+  /** Filters by whether a step has an unknown outcome. */
+  mayHaveBeenDone?: boolean;
   /** Filters by execution mode. Use `observe` for executions that were evaluated but not run. */
   mode?: Mode | Mode[];
-  /** Text to search for in the intent's text. Case-insensitive, 1 to 200 characters. */
-  text?: string;
+  /** The number of items to skip. Cannot be combined with `cursor`. */
+  offset?: number;
+  /** Filters by requester, and also matches what this principal requested on behalf of others. */
+  ownerId?: string;
+  riskTier?: RiskTier | RiskTier[];
+  /** Filters by the schedule that submitted the execution. */
+  scheduleId?: string;
   /**
    * Like `text`, but also matches the start of an execution ID. If the caller may read an execution's payloads, it also
    * matches words in its inputs, and amounts such as `1,250.00` or `1250 EUR`. Secrets never match.
@@ -2042,74 +2048,71 @@ export interface ExecutionListInput {
   search?: string;
   /** Filters by a `segment` from `overview.get`. */
   segment?: string;
-  /** Filters by whether a step has an unknown outcome. */
-  mayHaveBeenDone?: boolean;
-  /** Returns only executions created at or after this time. */
-  createdFrom?: string;
-  /** Returns only executions created before this time. */
-  createdTo?: string;
-  /** Returns only executions last updated at or after this time. */
-  updatedFrom?: string;
-  /** Returns only executions last updated before this time. */
-  updatedTo?: string;
-  /** Filters by execution ID. The other filters still apply. */
-  executionId?: string | string[];
-  /** Filters by the `errorCode` of failed or rejected executions. */
-  errorCode?: string | string[];
+  /** Filters by a skill that the plan uses. */
+  skillKey?: string;
   /**
    * The timestamp to sort by, newest first. With `updatedAt`, an execution that changes during pagination moves to the
    * front and may be returned twice.
    */
   sort?: Sort;
-  /** Whether to include `counts` in the response. */
-  countByStatus?: boolean;
-  /** Whether to include the `summary` of each execution. */
-  includeSummaries?: boolean;
-  /** The minimum log position that the response must reflect. */
-  atLeast?: string;
+  status?: Status;
+  /** Filters by any of these statuses, in addition to `status`. */
+  statuses?: Status | Status[];
+  /** Filters by task, which may be implicit. */
+  taskId?: string;
+  /** Text to search for in the intent's text. Case-insensitive, 1 to 200 characters. */
+  text?: string;
+  /** Returns only executions last updated at or after this time. */
+  updatedFrom?: string;
+  /** Returns only executions last updated before this time. */
+  updatedTo?: string;
+  verdict?: Verdict | Verdict[];
+  waitingFor?: WaitingFor | WaitingFor[];
+  /** The workspace. It must match the workspace of the caller's credential. */
+  workspaceId?: string;
 }
 
 export interface ExecutionSummary {
+  actorId?: string;
+  channelKey?: string;
+  createdAt?: string;
+  errorCode?: string;
   executionId: string;
-  status: Status;
-  updatedAt: string;
+  lane?: LaneState;
   /** Whether any step has an unknown outcome. Use `execution.get` to see which. */
   mayHaveBeenDone?: boolean;
-  riskTier?: RiskTier;
-  lane?: LaneState;
-  createdAt?: string;
-  text?: string;
-  actorId?: string;
-  requiresApproval?: boolean;
-  errorCode?: string;
-  verdict?: Verdict;
-  channelKey?: string;
-  waitingFor?: WaitingFor[];
   /** The execution mode. In `observe` mode, the plan was evaluated but no steps were run. */
   mode?: Mode;
+  requiresApproval?: boolean;
+  riskTier?: RiskTier;
   /** The schedule that submitted the execution. */
   scheduleId?: string;
-  /** The task that the execution belongs to, which may be implicit. */
-  taskId?: string;
+  status: Status;
   /** Present if `includeSummaries` is set, unless the execution's events cannot be read. */
   summary?: CallSummary;
+  /** The task that the execution belongs to, which may be implicit. */
+  taskId?: string;
+  text?: string;
+  updatedAt: string;
+  verdict?: Verdict;
+  waitingFor?: WaitingFor[];
 }
 
 export interface ExecutionListOutput {
-  items: ExecutionSummary[];
-  /** The total number of matching items, regardless of `limit`. */
-  total: number;
-  /** The cursor for the next page. Omitted on the last page. */
-  nextCursor?: string;
   /**
    * The number of executions in each status, ignoring the `status` and `statuses` filters. Present if `countByStatus`
    * is set.
    */
   counts?: Record<string, number>;
+  items: ExecutionSummary[];
+  /** The cursor for the next page. Omitted on the last page. */
+  nextCursor?: string;
   /** True if `actorId` is specified, and an erased execution matches it and `updatedFrom`. */
   omitsErased?: boolean;
   /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
   position?: string;
+  /** The total number of matching items, regardless of `limit`. */
+  total: number;
 }
 
 /**
@@ -2117,19 +2120,19 @@ export interface ExecutionListOutput {
  * are still accepted.
  */
 export interface ExecutionPauseInput {
-  runId: string;
   /** The acting principal. Specifying anyone other than the caller requires the `act-as` grant. */
   pausedBy: string;
   reason?: string;
+  runId: string;
 }
 
 export interface ExecutionPauseOutput {
-  runId: string;
-  status: Status;
-  pausedAt: string;
   executionId?: string;
+  pausedAt: string;
   /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
   position?: string;
+  runId: string;
+  status: Status;
 }
 
 /**
@@ -2137,11 +2140,11 @@ export interface ExecutionPauseOutput {
  * it were requested individually. No run ID is needed, because the latest run is used.
  */
 export interface ExecutionPauseManyInput {
+  /** The acting principal. Specifying anyone other than the caller requires the `act-as` grant. */
+  by?: string;
   executionIds: string | string[];
   /** The reason, recorded in each execution's history. */
   reason?: string;
-  /** The acting principal. Specifying anyone other than the caller requires the `act-as` grant. */
-  by?: string;
 }
 
 export interface ExecutionPauseManyOutput {
@@ -2153,7 +2156,7 @@ export interface ExecutionPauseManyOutput {
 
 /**
  * `controlPlane.execution.question.answer`: Answers the question of a running tool. Only the requester can answer, and
- * an answer cannot set or change an input of the call. Not in the reference contract.
+ * an answer cannot change an input that was approved or that policy reads. Not in the reference contract.
  */
 export interface ExecutionQuestionAnswerInput {
   executionId: string;
@@ -2167,34 +2170,34 @@ export interface ExecutionQuestionAnswerInput {
 }
 
 export interface ExecutionQuestionAnswerOutput {
-  executionId: string;
   answeredAt: string;
+  executionId: string;
   /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
   position?: string;
 }
 
 /** `controlPlane.execution.reject`: Casts a vote to reject a blocked step, which ends the run. */
 export interface ExecutionRejectInput {
-  executionId: string;
-  stepId: string;
-  /** The approver. Specifying anyone other than the caller requires the `act-as` grant. */
-  rejectedBy: string;
-  reason: string;
-  planHash?: string;
-  inputsDigest?: string;
   /** The round of voting that the vote applies to. Defaults to the open round. */
   blockId?: string;
+  executionId: string;
+  inputsDigest?: string;
+  planHash?: string;
+  reason: string;
+  /** The approver. Specifying anyone other than the caller requires the `act-as` grant. */
+  rejectedBy: string;
+  stepId: string;
 }
 
 export interface ExecutionRejectOutput {
-  executionId: string;
-  stepId: string;
-  status: Status;
-  rejectedAt: string;
   blockId?: string;
+  executionId: string;
   planHash?: string;
   /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
   position?: string;
+  rejectedAt: string;
+  status: Status;
+  stepId: string;
 }
 
 /**
@@ -2204,63 +2207,63 @@ export interface ExecutionRejectOutput {
  */
 export interface ExecutionResolveInput {
   executionId: string;
-  stepId: string;
-  resolution: Resolution;
-  /** How the outcome was determined. This is stored in the execution's history. */
-  reason: string;
   /**
    * The step's output, which must match the action's output schema. Allowed only with `done`. Defaults to an empty
    * object.
    */
   output?: unknown;
-  /** The failed run that the caller reviewed. Defaults to the latest run. */
-  runId?: string;
+  /** How the outcome was determined. This is stored in the execution's history. */
+  reason: string;
+  resolution: Resolution;
+  /** The acting principal. Specifying anyone other than the caller requires the `act-as` grant. */
+  resolvedBy?: string;
   /**
    * Whether to resume the execution. If `false`, the outcome is only recorded and the execution stays stopped. Defaults
    * to `true`.
    */
   resume?: boolean;
-  /** The acting principal. Specifying anyone other than the caller requires the `act-as` grant. */
-  resolvedBy?: string;
+  /** The failed run that the caller reviewed. Defaults to the latest run. */
+  runId?: string;
+  stepId: string;
 }
 
 export interface ExecutionResolveOutput {
   executionId: string;
-  stepId: string;
+  /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
+  position?: string;
   resolution: Resolution;
-  status: Status;
   resolvedAt: string;
   /** The principal that first recorded this resolution. */
   resolvedBy?: string;
   /** The resumed run. Omitted while other steps still need to be resolved. */
   runId?: string;
+  status: Status;
+  stepId: string;
   /** Other steps with an unknown outcome that must be resolved before the execution resumes. */
   unresolved?: string[];
-  /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
-  position?: string;
 }
 
 /** `controlPlane.execution.resume`: Resumes a paused run. */
 export interface ExecutionResumeInput {
-  runId: string;
   /** The acting principal. Specifying anyone other than the caller requires the `act-as` grant. */
   resumedBy: string;
+  runId: string;
 }
 
 export interface ExecutionResumeOutput {
-  runId: string;
-  status: Status;
-  resumedAt: string;
   executionId?: string;
   /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
   position?: string;
+  resumedAt: string;
+  runId: string;
+  status: Status;
 }
 
 /** `controlPlane.execution.resume.many`: Resumes each of the specified paused executions. */
 export interface ExecutionResumeManyInput {
-  executionIds: string | string[];
   /** The acting principal. Specifying anyone other than the caller requires the `act-as` grant. */
   by?: string;
+  executionIds: string | string[];
 }
 
 export interface ExecutionResumeManyOutput {
@@ -2275,16 +2278,13 @@ export interface ExecutionResumeManyOutput {
  * not repeated.
  */
 export interface ExecutionRetryInput {
-  /** The run that failed. */
-  runId: string;
-  /** The acting principal. Specifying anyone other than the caller requires the `act-as` grant. */
-  retriedBy: string;
-  reason?: string;
   /**
    * The steps to run again even though they may already have taken effect. List every step reported in the
    * `MAY_HAVE_BEEN_DONE` error. Steps that required approval must be approved again.
    */
   confirm?: string[];
+  /** Failed batch items to drop instead of running them again. */
+  drop?: string[];
   /**
    * A completed step to run again, together with all steps that completed after it. Any of these steps that have side
    * effects must be listed in `confirm`.
@@ -2294,23 +2294,26 @@ export interface ExecutionRetryInput {
    * Replacement inputs for steps that have yet to run, keyed by step ID. Provide the complete inputs for each step.
    */
   inputs?: Record<string, Record<string, unknown>>;
-  /** Failed batch items to drop instead of running them again. */
-  drop?: string[];
+  reason?: string;
+  /** The acting principal. Specifying anyone other than the caller requires the `act-as` grant. */
+  retriedBy: string;
+  /** The run that failed. */
+  runId: string;
 }
 
 /** The stage of an execution's lifecycle that an event belongs to. */
 export type Stage = "intent" | "plan" | "policy" | "approval" | "execution" | "step" | "incident" | "catalogue";
 
 export interface ExecutionRetryOutput {
+  executionId?: string;
+  /** The phase that is retried. */
+  phase: Stage;
+  /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
+  position?: string;
+  retriedAt: string;
   /** The new run. */
   runId: string;
   status: Status;
-  /** The phase that is retried. */
-  phase: Stage;
-  retriedAt: string;
-  executionId?: string;
-  /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
-  position?: string;
 }
 
 /**
@@ -2318,11 +2321,11 @@ export interface ExecutionRetryOutput {
  * it were requested individually. No run ID is needed, because the latest run is used.
  */
 export interface ExecutionRetryManyInput {
+  /** The acting principal. Specifying anyone other than the caller requires the `act-as` grant. */
+  by?: string;
   executionIds: string | string[];
   /** The reason, recorded in each execution's history. */
   reason?: string;
-  /** The acting principal. Specifying anyone other than the caller requires the `act-as` grant. */
-  by?: string;
 }
 
 export interface ExecutionRetryManyOutput {
@@ -2337,19 +2340,19 @@ export interface ExecutionRetryManyOutput {
  * behaves the same: no new steps start, and steps in flight are allowed to finish.
  */
 export interface ExecutionShutdownInput {
+  reason?: string;
   runId: string;
   /** The acting principal. Specifying anyone other than the caller requires the `act-as` grant. */
   shutdownBy: string;
-  reason?: string;
 }
 
 export interface ExecutionShutdownOutput {
-  runId: string;
-  status: Status;
-  shutdownAt: string;
   executionId?: string;
   /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
   position?: string;
+  runId: string;
+  shutdownAt: string;
+  status: Status;
 }
 
 /**
@@ -2357,36 +2360,36 @@ export interface ExecutionShutdownOutput {
  * before the step starts. Only the first signal with a given name is used. Not in the reference contract.
  */
 export interface ExecutionSignalInput {
-  executionId: string;
-  name: string;
   /** The signal's payload, up to 64 KiB. The step returns it as `data`. */
   data?: unknown;
+  executionId: string;
+  name: string;
 }
 
 export interface ExecutionSignalOutput {
   executionId: string;
   name: string;
-  status: Status;
-  signalledAt: string;
   /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
   position?: string;
+  signalledAt: string;
+  status: Status;
 }
 
 /** `controlPlane.execution.start`: Starts running a verified plan. Repeating the request returns the same run. */
 export interface ExecutionStartInput {
   executionId: string;
-  planId: string;
   /** The execution mode. It can be stricter than the intent's mode, but never less strict. */
   mode?: Mode;
+  planId: string;
 }
 
 export interface ExecutionStartOutput {
-  runId: string;
-  status: Status;
-  startedAt: string;
   planHash?: string;
   /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
   position?: string;
+  runId: string;
+  startedAt: string;
+  status: Status;
 }
 
 /**
@@ -2394,28 +2397,28 @@ export interface ExecutionStartOutput {
  * completion. Only the first report for an attempt is used.
  */
 export interface ExecutionStepReportInput {
+  /** A human-readable error message for a failed step. */
+  error?: string;
+  /** A stable error code for a failed step, such as `CARD_DECLINED`. */
+  errorCode?: string;
   executionId: string;
-  stepId: string;
-  /** The completion token from the call's `Cp-Token` header. */
-  token: string;
   outcome: ReportedOutcome;
   /** The output of a completed step. It must match the action's output schema. */
   output?: unknown;
-  /** A stable error code for a failed step, such as `CARD_DECLINED`. */
-  errorCode?: string;
-  /** A human-readable error message for a failed step. */
-  error?: string;
   /** Whether a retry may succeed. */
   retryable?: boolean;
+  stepId: string;
+  /** The completion token from the call's `Cp-Token` header. */
+  token: string;
 }
 
 export interface ExecutionStepReportOutput {
   executionId: string;
-  stepId: string;
-  status: Status;
-  reportedAt: string;
   /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
   position?: string;
+  reportedAt: string;
+  status: Status;
+  stepId: string;
 }
 
 /**
@@ -2430,50 +2433,50 @@ export interface HealthGetInput {
 export type ServiceState = "running" | "away" | "unknown";
 
 export interface ServiceHealth {
-  /** The service name, such as `executor`. */
-  service: string;
-  state: ServiceState;
-  /** The number of broker connections from the service's processes. Each process has one or two. */
-  connections?: number;
-  /** The number of messages that no process has received yet. */
-  waiting?: number;
-  /** The number of messages that have been received but not yet fully processed. */
-  underWay?: number;
   /** The number of events in the log that the service has not read yet. */
   behind?: number;
+  /** The number of broker connections from the service's processes. Each process has one or two. */
+  connections?: number;
   /**
    * The reasons the service is not ready, by topic, as reported by `/readyz`. Empty if it is ready. Available only for
    * the process that handles this request.
    */
   reasons?: Record<string, string>;
+  /** The service name, such as `executor`. */
+  service: string;
+  state: ServiceState;
+  /** The number of messages that have been received but not yet fully processed. */
+  underWay?: number;
+  /** The number of messages that no process has received yet. */
+  waiting?: number;
 }
 
 export interface HealthGetOutput {
-  services: ServiceHealth[];
   /** Whether an external planner follows this workspace's requests for drafts. Omitted if that is unknown. */
   externalPlannerConnected?: boolean;
   /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
   position?: string;
+  services: ServiceHealth[];
 }
 
 /**
  * `controlPlane.hold.lift`: Lifts a hold and resumes the executions that it blocked. Not in the reference contract.
  */
 export interface HoldLiftInput {
-  scope: string;
-  /** The hold's `revocation`, if it has one. Required to lift the hold on a revoked principal's work. */
-  revocation?: number;
-  reason?: string;
   /** The number of held executions to resume per second. Defaults to 1,000. */
   perSecond?: number;
+  reason?: string;
+  /** The hold's `revocation`, if it has one. Required to lift the hold on a revoked principal's work. */
+  revocation?: number;
+  scope: string;
 }
 
 export interface HoldLiftOutput {
-  scope: string;
   liftedAt: string;
-  revocation?: number;
   /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
   position?: string;
+  revocation?: number;
+  scope: string;
 }
 
 /** `controlPlane.hold.list`: Lists the active holds. Not in the reference contract. */
@@ -2490,10 +2493,10 @@ export interface HoldListOutput {
  * exists, it is left unchanged. Not in the reference contract.
  */
 export interface HoldPlaceInput {
-  /** The scope of the hold: `all`, `skill:<key>`, `publisher:<id>` or `actor:<id>`. */
-  scope: string;
   /** The reason for the hold, shown to everyone whose executions are held. */
   reason?: string;
+  /** The scope of the hold: `all`, `skill:<key>`, `publisher:<id>` or `actor:<id>`. */
+  scope: string;
 }
 
 export interface HoldPlaceOutput {
@@ -2511,50 +2514,50 @@ export type IncidentStatus = "open" | "resolved";
  * attention. Not in the reference contract.
  */
 export interface IncidentListInput {
-  status?: IncidentStatus;
-  /** Filters by the affected execution. */
-  executionId?: string;
-  /** Filters by incident code, such as `POISON_MESSAGE`. */
-  code?: string | string[];
-  limit?: number;
-  /** The `nextCursor` from the previous response. Use the same filters. */
-  cursor?: string;
   /** The minimum log position that the response must reflect. */
   atLeast?: string;
+  /** Filters by incident code, such as `POISON_MESSAGE`. */
+  code?: string | string[];
+  /** The `nextCursor` from the previous response. Use the same filters. */
+  cursor?: string;
+  /** Filters by the affected execution. */
+  executionId?: string;
+  limit?: number;
+  status?: IncidentStatus;
 }
 
 export interface IncidentSummary {
-  incidentId: string;
-  status: IncidentStatus;
-  code: string;
-  cause: string;
   /** The affected aggregate or message. */
   about: string;
-  /** The service that raised the incident. */
-  service: string;
-  raisedAt: string;
   /** Human-readable guidance on how to resolve the incident. */
   advice: string;
-  /** The affected execution. */
-  executionId?: string;
+  cause: string;
+  code: string;
   /** The event that could not be processed. */
   eventId?: string;
-  resolvedAt?: string;
-  resolvedBy?: string;
+  /** The affected execution. */
+  executionId?: string;
+  incidentId: string;
+  raisedAt: string;
   /** The reason given when the incident was resolved. */
   reason?: string;
+  resolvedAt?: string;
+  resolvedBy?: string;
+  /** The service that raised the incident. */
+  service: string;
+  status: IncidentStatus;
 }
 
 export interface IncidentListOutput {
   items: IncidentSummary[];
-  /** The total number of matching items, regardless of `limit`. */
-  total: number;
-  /** The number of matching incidents that are open, ignoring the `status` filter. */
-  open: number;
   /** The cursor for the next page. Omitted on the last page. */
   nextCursor?: string;
+  /** The number of matching incidents that are open, ignoring the `status` filter. */
+  open: number;
   /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
   position?: string;
+  /** The total number of matching items, regardless of `limit`. */
+  total: number;
 }
 
 /**
@@ -2571,9 +2574,9 @@ export interface IncidentResolveInput {
 
 export interface IncidentResolveOutput {
   incidentId: string;
-  resolvedAt: string;
   /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
   position?: string;
+  resolvedAt: string;
 }
 
 /** When a request returns the execution of an earlier identical request instead of creating a new one. */
@@ -2581,26 +2584,16 @@ export type Join = "always" | "if_approval_required" | "if_not_started";
 
 /** `controlPlane.intent.submit`: Submits an intent, which creates an execution. */
 export interface IntentSubmitInput {
-  /** The workspace. It must match the workspace of the caller's credential. */
-  workspaceId: string;
-  /** The text of the intent, up to 64 KiB in UTF-8. */
-  text: string;
   /**
    * The principal on whose behalf the intent is submitted. Specifying anyone other than the caller requires the `act-
    * as` grant.
    */
   actorId?: string;
   channelKey?: string;
-  /** Additional data. Set `playbook` and `params` to use a playbook of an installed skill. */
-  metadata?: Record<string, unknown>;
-  /** A trace ID of 32 lowercase hexadecimal digits. If `traceparent` is also specified, it takes precedence. */
-  traceId?: string;
-  /** A plan draft. If omitted, a playbook or an external planner provides the draft. */
-  draft?: Record<string, unknown>;
-  start?: Start;
-  mode?: Mode;
   /** The deadline. After this time, the execution fails with `DEADLINE_EXCEEDED`. */
   deadlineAt?: string;
+  /** A plan draft. If omitted, a playbook or an external planner provides the draft. */
+  draft?: Record<string, unknown>;
   /**
    * Deduplicates identical requests. Instead of creating an execution, the operation returns the execution of the
    * caller's most recent identical request. This applies while that execution is unfinished, and for 24 hours after it
@@ -2608,24 +2601,28 @@ export interface IntentSubmitInput {
    * compared. Ignored if the request has an idempotency key.
    */
   join?: Join;
+  /** Additional data. Set `playbook` and `params` to use a playbook of an installed skill. */
+  metadata?: Record<string, unknown>;
+  mode?: Mode;
+  start?: Start;
+  /** The text of the intent, up to 64 KiB in UTF-8. */
+  text: string;
+  /** A trace ID of 32 lowercase hexadecimal digits. If `traceparent` is also specified, it takes precedence. */
+  traceId?: string;
   /**
    * How long to wait for the execution to finish, so that the response contains its `result`. The wait ends early if
    * the execution needs an approver, a worker or other outside input. The server does not wait if it is busy, or if the
    * caller cannot read the execution.
    */
   waitMs?: number;
+  /** The workspace. It must match the workspace of the caller's credential. */
+  workspaceId: string;
 }
 
 export interface GetOutput {
-  execution: ExecutionRecord;
-  /** The execution in plain words. */
-  summary?: CallSummary;
   /** Each call in plain words, in the order of the plan. A compensation is listed once it is due. */
   calls?: CallSummary[];
-  /** The inputs and output of each step. Present if `includePayloads` is set. */
-  values?: StepValues[];
-  /** True if secrets were replaced by `[MASKED SECRET]`. */
-  secretsMasked?: boolean;
+  execution: ExecutionRecord;
   /**
    * A human-readable explanation of what the execution is waiting for and how to unblock it. Contains at least one
    * sentence, most urgent first.
@@ -2633,19 +2630,25 @@ export interface GetOutput {
   explanation?: Explained[];
   /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
   position?: string;
+  /** True if secrets were replaced by `[MASKED SECRET]`. */
+  secretsMasked?: boolean;
+  /** The execution in plain words. */
+  summary?: CallSummary;
+  /** The inputs and output of each step. Present if `includePayloads` is set. */
+  values?: StepValues[];
 }
 
 export interface IntentSubmitOutput {
   executionId: string;
   intentId: string;
-  status: Status;
-  receivedAt: string;
   /** Present if `join` returned the execution of an earlier request. */
   joined?: boolean;
-  /** The response of `execution.get` with payloads. Present if the execution finished within `waitMs`. */
-  result?: GetOutput;
   /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
   position?: string;
+  receivedAt: string;
+  /** The response of `execution.get` with payloads. Present if the execution finished within `waitMs`. */
+  result?: GetOutput;
+  status: Status;
 }
 
 /**
@@ -2653,22 +2656,6 @@ export interface IntentSubmitOutput {
  * contract.
  */
 export type NoticeListInput = Record<string, unknown>;
-
-/** An event that can trigger a notification. */
-export type Happening =
-  "incident.raised" | "approval.waits" | "approval.expires" | "approval.escalated" | "execution.failed";
-
-/** A notification rule: a set of triggers and the destinations to notify. */
-export interface NoticeRule {
-  on: Happening[];
-  /** The destinations to notify, by the names that the operator configured. */
-  to: string[];
-  /**
-   * How many minutes before expiry to send `approval.expires`. Defaults to 60. It is never sent before half of the
-   * approval window has elapsed.
-   */
-  minutesBefore?: number;
-}
 
 /** The delivery method of a destination. */
 export type DestinationKind = "mail" | "webhook" | "slack";
@@ -2678,41 +2665,57 @@ export type DestinationState = "ready" | "failing" | "unknown";
 
 /** The status of a destination. */
 export interface Destination {
-  name: string;
-  kind?: DestinationKind;
-  state: DestinationState;
   /** The reason deliveries fail. It never contains an address or a secret. */
   error?: string;
+  kind?: DestinationKind;
+  name: string;
   since: string;
+  state: DestinationState;
+}
+
+/** An event that can trigger a notification. */
+export type Happening =
+  "incident.raised" | "approval.waits" | "approval.expires" | "approval.escalated" | "execution.failed";
+
+/** A notification rule: a set of triggers and the destinations to notify. */
+export interface NoticeRule {
+  /**
+   * How many minutes before expiry to send `approval.expires`. Defaults to 60. It is never sent before half of the
+   * approval window has elapsed.
+   */
+  minutesBefore?: number;
+  on: Happening[];
+  /** The destinations to notify, by the names that the operator configured. */
+  to: string[];
 }
 
 export interface NoticeListOutput {
-  rules: NoticeRule[];
   /** The destinations whose status a notifier has reported. */
   destinations: Destination[];
-  /** Identifies these rules in `basedOn`. */
-  version?: string;
-  setBy?: string;
-  setAt?: string;
   /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
   position?: string;
+  rules: NoticeRule[];
+  setAt?: string;
+  setBy?: string;
+  /** Identifies these rules in `basedOn`. */
+  version?: string;
 }
 
 /** `controlPlane.notice.set`: Replaces all notification rules of the workspace. Not in the reference contract. */
 export interface NoticeSetInput {
-  rules: NoticeRule[];
   /** The `version` of the rules that these replace. If they have changed, the request is rejected. */
   basedOn?: string;
+  rules: NoticeRule[];
 }
 
 export interface NoticeSetOutput {
-  rules: NoticeRule[];
-  /** Identifies these rules in `basedOn`. */
-  version?: string;
   /** The status of the destinations that the rules reference. Omitted if no notifier responded in time. */
   destinations?: Destination[];
   /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
   position?: string;
+  rules: NoticeRule[];
+  /** Identifies these rules in `basedOn`. */
+  version?: string;
 }
 
 /**
@@ -2737,46 +2740,33 @@ export type Window = "hour" | "day" | "month";
  * erased executions are not counted. Not in the reference contract.
  */
 export interface OverviewGetInput {
+  /** The minimum log position that the response must reflect. */
+  atLeast?: string;
   /** The length of a period. Defaults to `day`. */
   per?: Window;
   /** The number of periods, including the current one. Defaults to 7. */
   periods?: number;
-  /** The time zone in which periods start, such as `Europe/Berlin`. Defaults to UTC. */
-  timeZone?: string;
-  /** Requests `interruptions` for the calls that tasks made to this skill with `call.authorize`. */
-  skillKey?: string;
   /**
    * The start of `interruptions`, which is rounded down to a quarter of an hour. Defaults to that of the first period.
    */
   since?: string;
-  /** The minimum log position that the response must reflect. */
-  atLeast?: string;
+  /** Requests `interruptions` for the calls that tasks made to this skill with `call.authorize`. */
+  skillKey?: string;
+  /** The time zone in which periods start, such as `Europe/Berlin`. Defaults to UTC. */
+  timeZone?: string;
 }
 
-export interface VerdictCount {
-  /** `blocked` if policy denied a step, otherwise `assist` if a step requested approval, otherwise `autonomous`. */
-  verdict: Verdict;
-  count: number;
-  /** The `segment` filter of `execution.list` that selects these executions. */
-  segment: string;
-}
-
-export interface VerdictAmount {
-  /**
-   * `autonomous` and `assist` sum the steps that completed without and with a vote, less their compensations. `blocked`
-   * sums the steps that policy denied.
-   */
-  verdict: Verdict;
-  amount: Amount;
-  amountText: string;
-  segment: string;
-}
-
-/** Statistics on the executions that were created in a period. */
-export interface PeriodStatistics {
+/** One total of a budget. A budget with `by` has several. */
+export interface BudgetTotal {
+  /** The requester, if the budget is counted by `actor`. */
+  actorId?: string;
+  by: string[];
+  /** The execution that last changed the total. */
+  executionId?: string;
+  /** The start of the window. */
   from: string;
-  executions: VerdictCount[];
-  money: VerdictAmount[];
+  segment: string;
+  usage: BudgetUsage;
 }
 
 export interface DecisionTime {
@@ -2784,25 +2774,6 @@ export interface DecisionTime {
   segment: string;
   /** The exclusive upper bound. Omitted for the last range. */
   underMs?: number;
-}
-
-export interface RuleCount {
-  policyId: string;
-  count: number;
-  segment: string;
-}
-
-/** One total of a budget. A budget with `by` has several. */
-export interface BudgetTotal {
-  usage: BudgetUsage;
-  by: string[];
-  /** The start of the window. */
-  from: string;
-  segment: string;
-  /** The requester, if the budget is counted by `actor`. */
-  actorId?: string;
-  /** The execution that last changed the total. */
-  executionId?: string;
 }
 
 export interface InterruptionCause {
@@ -2815,18 +2786,18 @@ export interface InterruptionCause {
 
 /** The calls of one host's tasks. Each interrupted call is counted once. */
 export interface HostInterruptions {
-  host: string;
-  calls: number;
-  /** The calls for which the host prompted its end user. */
-  prompts: number;
   /** The calls that requested approval. */
   approvals: number;
-  /** The calls that policy denied. */
-  denials: number;
-  /** The calls that only trial mode kept from being interrupted. */
-  trial: number;
+  calls: number;
   /** The most frequent first. */
   causes: InterruptionCause[];
+  /** The calls that policy denied. */
+  denials: number;
+  host: string;
+  /** The calls for which the host prompted its end user. */
+  prompts: number;
+  /** The calls that only trial mode kept from being interrupted. */
+  trial: number;
 }
 
 /** How often calls to a skill needed a person or were denied. */
@@ -2838,24 +2809,56 @@ export interface Interruptions {
   segment: string;
 }
 
+export interface VerdictCount {
+  count: number;
+  /** The `segment` filter of `execution.list` that selects these executions. */
+  segment: string;
+  /** `blocked` if policy denied a step, otherwise `assist` if a step requested approval, otherwise `autonomous`. */
+  verdict: Verdict;
+}
+
+export interface VerdictAmount {
+  amount: Amount;
+  amountText: string;
+  segment: string;
+  /**
+   * `autonomous` and `assist` sum the steps that completed without and with a vote, less their compensations. `blocked`
+   * sums the steps that policy denied.
+   */
+  verdict: Verdict;
+}
+
+/** Statistics on the executions that were created in a period. */
+export interface PeriodStatistics {
+  executions: VerdictCount[];
+  from: string;
+  money: VerdictAmount[];
+}
+
+export interface RuleCount {
+  count: number;
+  policyId: string;
+  segment: string;
+}
+
 export interface OverviewGetOutput {
-  /** Oldest first. Each period ends where the next one starts. */
-  periods: PeriodStatistics[];
-  /** The sum of all periods. */
-  total: PeriodStatistics;
-  /** The approval requests that were approved or rejected, by the time that the decision took. */
-  decisionTimes: DecisionTime[];
-  /** The ten rules that caused the most approval requests. A request can have several rules. */
-  rules: RuleCount[];
-  /** The number of executions of any age that have a step with an unknown outcome. */
-  unknownOutcomes: number;
-  meanDecisionMs?: number;
   /** The five largest totals of each budget in its current window. Requires the grant `policy.read`. */
   budgets?: BudgetTotal[];
+  /** The approval requests that were approved or rejected, by the time that the decision took. */
+  decisionTimes: DecisionTime[];
   /** Present if the request has `skillKey`. */
   interruptions?: Interruptions;
+  meanDecisionMs?: number;
+  /** Oldest first. Each period ends where the next one starts. */
+  periods: PeriodStatistics[];
   /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
   position?: string;
+  /** The ten rules that caused the most approval requests. A request can have several rules. */
+  rules: RuleCount[];
+  /** The sum of all periods. */
+  total: PeriodStatistics;
+  /** The number of executions of any age that have a step with an unknown outcome. */
+  unknownOutcomes: number;
 }
 
 /**
@@ -2863,28 +2866,28 @@ export interface OverviewGetOutput {
  * operation waits until the plan is compiled and returns it.
  */
 export interface PlanCompileInput {
+  /**
+   * Instead of `draft`, the reason why the intent cannot be planned. The execution is rejected, so the response is
+   * `PLAN_REJECTED` with the finding `DRAFT_DECLINED`.
+   */
+  decline?: string;
+  draft?: Record<string, unknown>;
   executionId: string;
   intentId: string;
   /** The model that wrote the draft, recorded for auditing. */
   plannerModel?: string;
   /** The SHA-256 digest of the request to that model, recorded for auditing. */
   promptDigest?: string;
-  draft?: Record<string, unknown>;
-  /**
-   * Instead of `draft`, the reason why the intent cannot be planned. The execution is rejected, so the response is
-   * `PLAN_REJECTED` with the finding `DRAFT_DECLINED`.
-   */
-  decline?: string;
 }
 
 export interface PlanCompileOutput {
-  planId: string;
   compiledAt: string;
-  stepCount: number;
   /** The SHA-256 digest of the plan's canonical JSON. */
   deterministicHash: string;
+  planId: string;
   /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
   position?: string;
+  stepCount: number;
 }
 
 /** `controlPlane.plan.verify`: Re-evaluates a plan against the active policy before it starts. */
@@ -2898,16 +2901,55 @@ export interface PlanVerifyInput {
 }
 
 export interface PlanVerifyOutput {
-  verdict: Verdict;
-  requiresApproval: boolean;
-  verifiedAt: string;
   blockedReasons?: string[];
-  riskTier?: RiskTier;
+  planHash?: string;
   /** The hash of the active bundle. Omitted if no policy is active, in which case the plan is blocked. */
   policyVersion?: string;
-  planHash?: string;
   /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
   position?: string;
+  requiresApproval: boolean;
+  riskTier?: RiskTier;
+  verdict: Verdict;
+  verifiedAt: string;
+}
+
+/** The type of an input that is visible to policies. */
+export type InputType = "string" | "boolean" | "integer";
+
+/** A budget, which tracks the number of steps and the money they move per hour, day or month. */
+export interface Limit {
+  /**
+   * Whether to count only steps that run without approval. If true, approved steps do not count against the budget.
+   */
+  autonomous?: boolean;
+  /**
+   * The dimensions to group by: `actor`, `skill`, `currency`, or an input declared in the bundle's `inputs`. Each
+   * combination of values has its own total. If empty, there is one total for the whole workspace.
+   */
+  by?: string[];
+  /**
+   * Whether input values are compared exactly. By default, case, whitespace and Unicode forms are normalized, so `Ann `
+   * and `ann` share a total.
+   */
+  exactKeys?: boolean;
+  /** The IDs of policies. If there are any, only steps that one of them matches are counted. */
+  matching?: string[];
+  /** The actions to count: `skill.key` for all actions of a skill, or `skill.key/action` for one. */
+  of: string[];
+  per: Window;
+}
+
+/** The highest risk tier that can be approved in Slack. */
+export type SlackMaxRisk = "none" | "low" | "medium" | "high";
+
+/** The task settings of a policy bundle. */
+export interface TaskSettings {
+  /** How long an implicit task remembers that it read personal data or secrets: 1 to 168. Defaults to 24. */
+  implicitLifetimeHours?: number;
+  /** Inputs that select a target, by `skill.key` or `skill.key/action`. They add to those in the manifest. */
+  sensitiveInputs?: Record<string, Record<string, string>>;
+  /** Output fields that outsiders cannot write, by `skill.key` or `skill.key/action`. */
+  trustedOutputs?: Record<string, Record<string, string>>;
 }
 
 /**
@@ -2915,37 +2957,37 @@ export interface PlanVerifyOutput {
  * determines the algorithm: `ed25519`, or `rsa-pss-sha256` for RSA.
  */
 export interface TrustedKey {
-  /** The public key: SPKI in PEM or base64, or the 32 raw bytes of an Ed25519 key in base64. */
-  publicKey: string;
   /**
    * The key's name. A signature that specifies a different name for this key is rejected. A signature that specifies no
    * name is accepted.
    */
   keyId?: string;
-  /** The time from which the key is trusted, according to the control plane's clock. */
-  notBefore?: string;
   /**
    * The time until which the key is trusted, according to the control plane's clock and regardless of the timestamps in
    * a signature. Skills installed before this time remain installed.
    */
   notAfter?: string;
+  /** The time from which the key is trusted, according to the control plane's clock. */
+  notBefore?: string;
+  /** The public key: SPKI in PEM or base64, or the 32 raw bytes of an Ed25519 key in base64. */
+  publicKey: string;
 }
 
 export interface TrustedPublisher {
-  id: string;
-  /**
-   * Accepted values of `publisher.provenance`, matched exactly. If both this list and the prefix list are empty, no
-   * provenance is accepted.
-   */
-  provenances: string[];
-  /** Accepted prefixes of `publisher.provenance`, such as `ci:acme/`. */
-  provenancePrefixes?: string[];
-  keys: TrustedKey[];
   /**
    * Whether to accept a signature whose `expiresAt` has passed. To limit how long a key is trusted, set the key's
    * `notAfter`.
    */
   allowExpiredSignatures?: boolean;
+  id: string;
+  keys: TrustedKey[];
+  /** Accepted prefixes of `publisher.provenance`, such as `ci:acme/`. */
+  provenancePrefixes?: string[];
+  /**
+   * Accepted values of `publisher.provenance`, matched exactly. If both this list and the prefix list are empty, no
+   * provenance is accepted.
+   */
+  provenances: string[];
 }
 
 /**
@@ -2959,140 +3001,101 @@ export interface Trust {
   publishers?: TrustedPublisher[];
 }
 
-/** The type of an input that is visible to policies. */
-export type InputType = "string" | "boolean" | "integer";
-
 /** How the values of a visible input are parsed and normalized. */
 export type ValueType = "string" | "integer" | "boolean" | "number" | "path" | "url" | "email" | "account" | "command";
 
 /** An input that policies read as `context.inputs.<name>`, without a change to any manifest. */
 export interface VisibleInput {
-  type: ValueType;
-  /**
-   * JSON pointers into a step's inputs, by `skill.key` or `skill.key/action`. The segment `*` matches every item of a
-   * list.
-   */
-  from: Record<string, string[]>;
   /**
    * For the type `path`: the directory that the tool resolves relative paths against. Without it, a relative path is
    * unreadable.
    */
   base?: string;
-}
-
-/** The task settings of a policy bundle. */
-export interface TaskSettings {
-  /** Inputs that select a target, by `skill.key` or `skill.key/action`. They add to those in the manifest. */
-  sensitiveInputs?: Record<string, Record<string, string>>;
-  /** Output fields that outsiders cannot write, by `skill.key` or `skill.key/action`. */
-  trustedOutputs?: Record<string, Record<string, string>>;
-  /** How long an implicit task remembers that it read personal data or secrets: 1 to 168. Defaults to 24. */
-  implicitLifetimeHours?: number;
-}
-
-/** A budget, which tracks the number of steps and the money they move per hour, day or month. */
-export interface Limit {
-  /** The actions to count: `skill.key` for all actions of a skill, or `skill.key/action` for one. */
-  of: string[];
   /**
-   * The dimensions to group by: `actor`, `skill`, `currency`, or an input declared in the bundle's `inputs`. Each
-   * combination of values has its own total. If empty, there is one total for the whole workspace.
+   * JSON pointers into a step's inputs, by `skill.key` or `skill.key/action`. The segment `*` matches every item of a
+   * list.
    */
-  by?: string[];
-  per: Window;
-  /**
-   * Whether to count only steps that run without approval. If true, approved steps do not count against the budget.
-   */
-  autonomous?: boolean;
-  /**
-   * Whether input values are compared exactly. By default, case, whitespace and Unicode forms are normalized, so `Ann `
-   * and `ann` share a total.
-   */
-  exactKeys?: boolean;
-  /** The IDs of policies. If there are any, only steps that one of them matches are counted. */
-  matching?: string[];
+  from: Record<string, string[]>;
+  type: ValueType;
 }
-
-/** The highest risk tier that can be approved in Slack. */
-export type SlackMaxRisk = "none" | "low" | "medium" | "high";
 
 /** A policy bundle. Its ID is the SHA-256 digest of its canonical JSON. */
 export interface Bundle {
-  /** A Cedar schema in Cedar syntax. If empty, the schema included in this build is used. */
-  schema?: string;
-  /** Cedar policies, keyed by file name. */
-  policies?: Record<string, string>;
-  /** Named numeric thresholds that policies can compare values against. */
-  thresholds?: Record<string, number>;
-  trust?: Trust;
-  /**
-   * The inputs that policies can read as `context.inputs.<name>` and that budgets can count by. A skill's manifest maps
-   * the inputs of its actions to these names.
-   */
-  inputs?: Record<string, InputType>;
-  /** Inputs that this bundle locates itself, by name. Policies and budgets use them like those in `inputs`. */
-  visible?: Record<string, VisibleInput>;
-  /** Labels to add to those in the manifest, by `skill.key` or `skill.key/action`. */
-  labels?: Record<string, string[]>;
-  /** Settings for the tasks that policies read as `context.task`. */
-  tasks?: TaskSettings;
-  /** Budgets: counts and sums over a time window. Policies read them as `context.limits.<name>`. */
-  limits?: Record<string, Limit>;
   /**
    * The maximum number of simultaneous calls, by `skill.key` or `skill.key/action`. An action with its own entry does
    * not count toward its skill's limit.
    */
   concurrency?: Record<string, number>;
-  /** The time zone for `context.time` and budgets, such as `Europe/Berlin`. Defaults to UTC. */
-  timeZone?: string;
+  /** The rules that were written in the console, as `policy.prepare` records them. Policies cannot read it. */
+  console?: Record<string, unknown>;
+  /** The settings of `controlplane hook`. Policies cannot read them. */
+  hook?: HookSettings;
+  /**
+   * The inputs that policies can read as `context.inputs.<name>` and that budgets can count by. A skill's manifest maps
+   * the inputs of its actions to these names.
+   */
+  inputs?: Record<string, InputType>;
+  /** Labels to add to those in the manifest, by `skill.key` or `skill.key/action`. */
+  labels?: Record<string, string[]>;
+  /** Budgets: counts and sums over a time window. Policies read them as `context.limits.<name>`. */
+  limits?: Record<string, Limit>;
+  /** Cedar policies, keyed by file name. */
+  policies?: Record<string, string>;
+  /** What a project file manages in this workspace. Policies cannot read it. */
+  project?: Record<string, unknown>;
+  /** A Cedar schema in Cedar syntax. If empty, the schema included in this build is used. */
+  schema?: string;
   /**
    * The highest risk tier that can be approved in Slack. Defaults to `medium`, so that high risk requires the console,
    * the CLI or the API.
    */
   slackMaxRisk?: SlackMaxRisk;
+  /** Settings for the tasks that policies read as `context.task`. */
+  tasks?: TaskSettings;
+  /** Named numeric thresholds that policies can compare values against. */
+  thresholds?: Record<string, number>;
+  /** The time zone for `context.time` and budgets, such as `Europe/Berlin`. Defaults to UTC. */
+  timeZone?: string;
   /**
    * The tools in trial mode: `*`, `skill.key` or `skill.key/action`. Their calls below high risk run even if policy
    * requires approval.
    */
   trial?: string[];
-  /** The settings of `controlplane hook`. Policies cannot read them. */
-  hook?: HookSettings;
-  /** What a project file manages in this workspace. Policies cannot read it. */
-  project?: Record<string, unknown>;
-  /** The rules that were written in the console, as `policy.prepare` records them. Policies cannot read it. */
-  console?: Record<string, unknown>;
+  trust?: Trust;
+  /** Inputs that this bundle locates itself, by name. Policies and budgets use them like those in `inputs`. */
+  visible?: Record<string, VisibleInput>;
 }
 
 /** `controlPlane.policy.activate`: Activates a policy bundle. Not in the reference contract. */
 export interface PolicyActivateInput {
-  bundle: Bundle;
   /** The acting principal. Specifying anyone other than the caller requires the `act-as` grant. */
   activatedBy?: string;
   /** The hash of the bundle that this one replaces. If another is active, the request is rejected. */
   basedOn?: string;
+  bundle: Bundle;
   /** What the bundle changes, and why: one line for the policy history. It is kept permanently. */
   message?: string;
+}
+
+/** A validation error in a bundle. */
+export interface BundleFinding {
+  code: string;
+  message: string;
+  /** A JSON pointer to the location in the bundle. */
+  path: string;
 }
 
 /** The result of an activation request. */
 export type BundleStatus = "activated" | "refused";
 
-/** A validation error in a bundle. */
-export interface BundleFinding {
-  /** A JSON pointer to the location in the bundle. */
-  path: string;
-  code: string;
-  message: string;
-}
-
 export interface PolicyActivateOutput {
+  activatedAt: string;
+  findings: BundleFinding[];
   /** The SHA-256 digest of the bundle's canonical JSON. */
   hash: string;
-  status: BundleStatus;
-  findings: BundleFinding[];
-  activatedAt: string;
   /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
   position?: string;
+  status: BundleStatus;
 }
 
 /**
@@ -3108,158 +3111,158 @@ export interface PolicyCheckInput {
   tests?: string;
 }
 
+export interface TestResult {
+  /** The verdict on each step, with its reasons. */
+  details: string[];
+  /** Empty if the case passed. */
+  failures: string[];
+  name: string;
+}
+
 export interface LocatedFinding {
   code: string;
+  /** The name of the policy file. */
+  file?: string;
+  hint?: string;
+  /** The line in `file`, starting at 1. */
+  line?: number;
   message: string;
   /** A JSON pointer to the location in the bundle. */
   path: string;
-  /** The name of the policy file. */
-  file?: string;
-  /** The line in `file`, starting at 1. */
-  line?: number;
-  hint?: string;
-}
-
-export interface TestResult {
-  name: string;
-  /** Empty if the case passed. */
-  failures: string[];
-  /** The verdict on each step, with its reasons. */
-  details: string[];
 }
 
 export interface PolicyCheckOutput {
+  cases?: TestResult[];
   /** The reasons why the bundle would be rejected. If there are any, no tests run. */
   findings: LocatedFinding[];
-  /** Probable mistakes that do not prevent activation. */
-  warnings: string[];
   hash?: string;
-  cases?: TestResult[];
-  /** The rules that no case exercises. */
-  untestedRules?: string[];
   /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
   position?: string;
+  /** The rules that no case exercises. */
+  untestedRules?: string[];
+  /** Probable mistakes that do not prevent activation. */
+  warnings: string[];
 }
 
 /** `controlPlane.policy.explain`: Explains the latest verdict on a plan or step. */
 export interface PolicyExplainInput {
+  /** The minimum log position that the response must reflect. */
+  atLeast?: string;
   executionId: string;
   /** The step to explain. If omitted, the whole plan is explained. */
   stepId?: string;
-  /** The minimum log position that the response must reflect. */
-  atLeast?: string;
-}
-
-export interface DecidingPolicy {
-  id: string;
-  /** The policy's effect: `permit` or `forbid`. */
-  effect?: string;
-  /** The bundle file that contains the policy. */
-  file?: string;
-  /** The steps whose verdict the policy determined. */
-  steps?: string[];
-  /** The policy's Cedar source. */
-  text?: string;
-  annotations?: Record<string, string>;
 }
 
 /**
  * An approver who substitutes for another during a period, or to whom a step is escalated. All specified bounds apply.
  */
 export interface Deputy {
-  who: Eligible;
+  /** The percentage of the approval window that must elapse before the deputy may vote. */
+  afterPercent?: number;
   from?: string;
   /** The end of the period, exclusive. */
   until?: string;
-  /** The percentage of the approval window that must elapse before the deputy may vote. */
-  afterPercent?: number;
+  who: Eligible;
 }
 
 /** The approvals that a blocked step needs before it can run. */
 export interface ApprovalRule {
-  /** The number of distinct approvers required, at least 1. The requester never counts as one. */
-  quorum: number;
+  /** Additional approvers, each eligible for a limited period. */
+  deputies?: Deputy[];
+  /** Whether an approver may approve their own correction of the step. It never applies to high-risk steps. */
+  editAndApprove?: boolean;
   /** The eligible approvers. A voter must match at least one entry. Never empty. */
   eligible: Eligible[];
   expiresAfterMs: number;
   /** Whether a vote must include the plan's hash. */
   planHashRequired: boolean;
-  /** Additional approvers, each eligible for a limited period. */
-  deputies?: Deputy[];
-  /** Whether an approver may approve their own correction of the step. It never applies to high-risk steps. */
-  editAndApprove?: boolean;
+  /** The number of distinct approvers required, at least 1. The requester never counts as one. */
+  quorum: number;
+}
+
+export interface DecidingPolicy {
+  annotations?: Record<string, string>;
+  /** The policy's effect: `permit` or `forbid`. */
+  effect?: string;
+  /** The bundle file that contains the policy. */
+  file?: string;
+  id: string;
+  /** The steps whose verdict the policy determined. */
+  steps?: string[];
+  /** The policy's Cedar source. */
+  text?: string;
 }
 
 /** The result of checking that the same policy and facts still produce the same verdict. */
 export interface Reevaluation {
-  /** Whether the result is unchanged. Omitted if this cannot be determined; see `reason`. */
-  same?: boolean;
-  /** The new verdict, if it differs. */
-  verdict?: Verdict;
-  riskTier?: RiskTier;
-  /** The steps whose verdict differs. */
-  steps?: string[];
   /** The version of the policy engine used for the re-evaluation. */
   engineVersion?: string;
   /** The reason the result could not be determined. */
   reason?: string;
+  riskTier?: RiskTier;
+  /** Whether the result is unchanged. Omitted if this cannot be determined; see `reason`. */
+  same?: boolean;
+  /** The steps whose verdict differs. */
+  steps?: string[];
+  /** The new verdict, if it differs. */
+  verdict?: Verdict;
 }
 
 export interface PolicyExplainOutput {
-  verdict: Verdict;
-  riskTier: RiskTier;
-  /** The hash of the bundle, or `none` if no policy was active, in which case the plan is blocked. */
-  policyVersion: string;
-  reasons?: string[];
-  stepId?: string;
-  /** The policies that determined the verdict. */
-  policies?: DecidingPolicy[];
-  /** The facts that the policies evaluated. */
-  facts?: Record<string, unknown>;
   /** The approval rule for each step that requires approval. */
   approvals?: Record<string, ApprovalRule>;
-  /** The result of re-evaluating the recorded facts against the recorded policy now. */
-  reevaluation?: Reevaluation;
-  /** The version of the policy engine that produced the verdict. */
-  engineVersion?: string;
   /** The log position of the catalog (installed skills and active policy) that the verdict was based on. */
   catalogue?: number;
+  /** The version of the policy engine that produced the verdict. */
+  engineVersion?: string;
+  /** The facts that the policies evaluated. */
+  facts?: Record<string, unknown>;
+  /** The policies that determined the verdict. */
+  policies?: DecidingPolicy[];
+  /** The hash of the bundle, or `none` if no policy was active, in which case the plan is blocked. */
+  policyVersion: string;
   /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
   position?: string;
+  reasons?: string[];
+  /** The result of re-evaluating the recorded facts against the recorded policy now. */
+  reevaluation?: Reevaluation;
+  riskTier: RiskTier;
+  stepId?: string;
+  verdict: Verdict;
 }
 
 /** `controlPlane.policy.get`: Returns a bundle as it was submitted. Not in the reference contract. */
 export interface PolicyGetInput {
-  /** The hash of the bundle. Defaults to the active bundle. */
-  hash?: string;
   /** The minimum log position that the response must reflect. */
   atLeast?: string;
+  /** The hash of the bundle. Defaults to the active bundle. */
+  hash?: string;
 }
 
 /** The status of a bundle. */
 export type BundleState = "active" | "refused" | "requested" | "replaced";
 
 export interface BundleSummary {
-  /** The SHA-256 digest of the bundle's canonical JSON. */
-  hash: string;
-  status: BundleState;
-  requestedAt: string;
-  requestedBy: string;
   /** The time the verifier accepted or rejected the bundle. An accepted bundle became active at this time. */
   answeredAt?: string;
-  /** The time another bundle replaced this one. */
-  replacedAt?: string;
+  /** The SHA-256 digest of the bundle's canonical JSON. */
+  hash: string;
   /** The message of the request. */
   message?: string;
+  /** The time another bundle replaced this one. */
+  replacedAt?: string;
+  requestedAt: string;
+  requestedBy: string;
+  status: BundleState;
 }
 
 export interface PolicyGetOutput {
-  summary: BundleSummary;
   bundle: Bundle;
   /** The reasons the bundle was rejected. */
   findings: BundleFinding[];
   /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
   position?: string;
+  summary: BundleSummary;
 }
 
 /**
@@ -3267,22 +3270,25 @@ export interface PolicyGetOutput {
  * which each bundle was active. A bundle appears once per request. Not in the reference contract.
  */
 export interface PolicyListInput {
-  limit?: number;
-  /** The `nextCursor` from the previous response. */
-  cursor?: string;
   /** The minimum log position that the response must reflect. */
   atLeast?: string;
+  /** The `nextCursor` from the previous response. */
+  cursor?: string;
+  limit?: number;
 }
 
 export interface PolicyListOutput {
   items: BundleSummary[];
-  /** The total number of matching items, regardless of `limit`. */
-  total: number;
   /** The cursor for the next page. Omitted on the last page. */
   nextCursor?: string;
   /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
   position?: string;
+  /** The total number of matching items, regardless of `limit`. */
+  total: number;
 }
+
+/** A string. A number or a boolean needs no quotes. */
+export type ScalarText = string | number | boolean;
 
 export type RuleAccess = "reads" | "writes";
 
@@ -3290,51 +3296,48 @@ export type RuleAccess = "reads" | "writes";
 export type InputValue = boolean | number | string;
 
 export interface RuleTests {
-  /** A path that is one of these folders, or inside one. */
-  under?: string | string[];
   /** A URL or an email address in one of these domains, or in a subdomain. */
   domain?: string | string[];
-  startsWith?: string | string[];
-  /** The smallest number that matches, such as 5 or 0.25. The argument may also be a string that contains a number. */
-  min?: number;
   /** The largest number that matches. */
   max?: number;
+  /** The smallest number that matches, such as 5 or 0.25. The argument may also be a string that contains a number. */
+  min?: number;
+  startsWith?: string | string[];
+  /** A path that is one of these folders, or inside one. */
+  under?: string | string[];
 }
 
 /** A value, a list of values, or tests. An argument that is absent does not match. */
 export type RuleCondition = InputValue | InputValue[] | RuleTests;
-
-/** A string. A number or a boolean needs no quotes. */
-export type ScalarText = string | number | boolean;
 
 /**
  * A rule. Set one of `allow`, `ask` and `deny` to tools such as `files/write_file`, `files/read_*` or `"*"`. All other
  * conditions must hold too.
  */
 export interface Rule {
+  /** The agents or people that make the call. */
+  agent?: string | string[];
   /** Runs the calls automatically. */
   allow?: string | string[];
+  /** `up to 50 EUR`, or `over 50 EUR`, which also matches other currencies and unknown amounts. */
+  amount?: ScalarText;
+  /** For `ask`: the teams and people who decide. The default is any approver. */
+  approvers?: string | string[];
   /** Requires approval. */
   ask?: string | string[];
   deny?: string | string[];
-  /** Matches only the tools that read, or only all others. */
-  only?: RuleAccess;
-  /** Conditions by argument. `body.country` is a nested argument. */
-  when?: Record<string, RuleCondition>;
-  /** `up to 50 EUR`, or `over 50 EUR`, which also matches other currencies and unknown amounts. */
-  amount?: ScalarText;
-  /** The agents or people that make the call. */
-  agent?: string | string[];
-  /** The end users that the agent acts for. */
-  user?: string | string[];
   /** For `allow`: `20 per hour`, `500 EUR per day` or `5 per month per agent`. Further calls do not match. */
   limit?: ScalarText;
-  /** For `ask`: the teams and people who decide. The default is any approver. */
-  approvers?: string | string[];
+  /** Matches only the tools that read, or only all others. */
+  only?: RuleAccess;
   /** For `ask`: the number of approvers who must agree. */
   quorum?: number;
   /** The explanation that agents and approvers see. */
   reason?: string;
+  /** The end users that the agent acts for. */
+  user?: string | string[];
+  /** Conditions by argument. `body.country` is a nested argument. */
+  when?: Record<string, RuleCondition>;
 }
 
 /**
@@ -3342,13 +3345,13 @@ export interface Rule {
  * Nothing is stored: pass the result to `policy.simulate` and `policy.activate`. Not in the reference contract.
  */
 export interface PolicyPrepareInput {
+  /** The hash of a bundle to roll back to. The trusted publishers, and what a project file manages, are kept. */
+  restore?: string;
   /**
    * Replaces the rules that were written in the console. They have the format of a project file's rules, but paths must
    * be absolute, and variables are not expanded. Specify either this or `restore`.
    */
   rules?: Rule[];
-  /** The hash of a bundle to roll back to. The trusted publishers, and what a project file manages, are kept. */
-  restore?: string;
 }
 
 export interface RuleNote {
@@ -3363,23 +3366,23 @@ export type KeptPart = "trust" | "project";
 export interface PolicyPrepareOutput {
   /** The hash of the active bundle, for `policy.activate`. */
   basedOn: string;
+  /** Omitted if there are errors. */
+  bundle?: Bundle;
   /** The reasons why there is no bundle. */
   errors: RuleNote[];
-  /** Probable mistakes, such as a rule that has no effect. */
-  warnings: RuleNote[];
-  /** The tools with calls that would start to run automatically, with an example if only some would. */
-  newlyAutomatic: string[];
+  /** The parts of the active bundle that are kept, although the restored one differs in them. */
+  kept: KeptPart[];
   /**
    * The high-risk tools whose risk would be lowered for the first time. Outside development, a second administrator
    * must activate the same bundle.
    */
   loweredRisks: string[];
-  /** The parts of the active bundle that are kept, although the restored one differs in them. */
-  kept: KeptPart[];
-  /** Omitted if there are errors. */
-  bundle?: Bundle;
+  /** The tools with calls that would start to run automatically, with an example if only some would. */
+  newlyAutomatic: string[];
   /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
   position?: string;
+  /** Probable mistakes, such as a rule that has no effect. */
+  warnings: RuleNote[];
 }
 
 /**
@@ -3388,84 +3391,84 @@ export interface PolicyPrepareOutput {
  * them. This is a dry run: it affects no decisions and stores nothing. Not in the reference contract.
  */
 export interface PolicySimulateInput {
+  /** The minimum log position that the response must reflect. */
+  atLeast?: string;
   bundle: Bundle;
-  /** Simulates only this execution. */
-  executionId?: string;
-  /** Simulates only executions whose plan uses this skill. */
-  skillKey?: string;
   /** Simulates only executions created at or after this time. */
   createdFrom?: string;
   /** Simulates only executions created before this time. */
   createdTo?: string;
-  /** The maximum number of executions to examine. Fewer are examined if the simulation takes too long. */
-  limit?: number;
   /** The `nextCursor` from the previous response. Use the same bundle and filters. */
   cursor?: string;
-  /** The minimum log position that the response must reflect. */
-  atLeast?: string;
+  /** Simulates only this execution. */
+  executionId?: string;
+  /** The maximum number of executions to examine. Fewer are examined if the simulation takes too long. */
+  limit?: number;
+  /** Simulates only executions whose plan uses this skill. */
+  skillKey?: string;
 }
 
 /** How a different bundle would change a verdict. */
 export type Change = "stricter" | "looser";
 
 export interface Ruling {
-  verdict: Verdict;
   riskTier: RiskTier;
+  verdict: Verdict;
 }
 
 /** The policy verdict for one step. */
 export interface StepVerdict {
-  verdict: Verdict;
-  tier: RiskTier;
-  reasons: string[];
-  /** The IDs of the policies that determined the verdict, sorted. */
-  policyIds: string[];
   approval?: ApprovalRule;
+  /** Present if the step must wait, and policy accepts the end user's answer as well as an approval. */
+  confirmable?: ConfirmationChannel;
+  /** Present if the end user's confirmation replaces the approval that policy requires. */
+  confirmation?: ConfirmationMethod;
+  /** The IDs of the policies that deny the step even with approval. Like `reasons`, they only explain the verdict. */
+  deniedBy?: string[];
   /**
    * Whether the verdict is provisional. The step is re-evaluated before it starts, because its inputs depend on outputs
    * or its policies read the time or a budget.
    */
   dynamic: boolean;
   /**
-   * Whether a standing approval can neither cover the step nor result from its votes, because a deciding policy reads a
-   * budget or an input is unreadable. Set only for steps in a task.
-   */
-  excludesStanding?: boolean;
-  /**
    * Whether the step is a batch item that needs its own approval, because its task found a repeated call or a value of
    * untrusted origin.
    */
   excludesBatch?: boolean;
+  /**
+   * Whether a standing approval can neither cover the step nor result from its votes, because a deciding policy reads a
+   * budget or an input is unreadable. Set only for steps in a task.
+   */
+  excludesStanding?: boolean;
   /** The IDs of the policies that lowered the declared risk of this call before it was evaluated. */
   loweredBy?: string[];
+  /** The IDs of the policies that determined the verdict, sorted. */
+  policyIds: string[];
+  reasons: string[];
+  tier: RiskTier;
+  verdict: Verdict;
   /** The approval that the step would require without trial mode. */
   waived?: ApprovalRule;
-  /** Present if the end user's confirmation replaces the approval that policy requires. */
-  confirmation?: ConfirmationMethod;
-  /** Present if the step must wait, and policy accepts the end user's answer as well as an approval. */
-  confirmable?: ConfirmationChannel;
-  /** The IDs of the policies that deny the step even with approval. Like `reasons`, they only explain the verdict. */
-  deniedBy?: string[];
 }
 
 /** A step's recorded and simulated verdicts. If the step was re-evaluated, the later verdict is used. */
 export interface ChangedStep {
-  was: StepVerdict;
-  now: StepVerdict;
   /** The call and its actual outcome, in plain words. */
   call?: CallSummary;
+  now: StepVerdict;
+  was: StepVerdict;
 }
 
 export interface ChangedVerdict {
-  executionId: string;
-  createdAt: string;
   /** The direction of the change. It is `looser` if any step's verdict is looser. */
   change: Change;
-  /** The recorded verdict, which is that of the strictest step. */
-  was: Ruling;
+  createdAt: string;
+  executionId: string;
   now: Ruling;
   /** The steps whose verdict would change. */
   steps: Record<string, ChangedStep>;
+  /** The recorded verdict, which is that of the strictest step. */
+  was: Ruling;
 }
 
 export interface NotJudged {
@@ -3474,24 +3477,24 @@ export interface NotJudged {
 }
 
 export interface PolicySimulateOutput {
+  /** The executions whose verdict would change. */
+  changed: ChangedVerdict[];
   /** The SHA-256 digest of the bundle's canonical JSON. */
   hash: string;
   /** The number of executions that were re-evaluated. */
   judged: number;
+  /** The cursor for older executions. Omitted if there are none. */
+  nextCursor?: string;
+  /** The executions that have a verdict but could not be re-evaluated. */
+  notJudged: NotJudged[];
+  /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
+  position?: string;
   /**
    * The number of re-evaluated executions whose result is provisional. They have steps whose inputs were never known,
    * because they depend on steps that did not run. Such steps could receive a stricter verdict when re-evaluated before
    * they start.
    */
   provisional: number;
-  /** The executions whose verdict would change. */
-  changed: ChangedVerdict[];
-  /** The executions that have a verdict but could not be re-evaluated. */
-  notJudged: NotJudged[];
-  /** The cursor for older executions. Omitted if there are none. */
-  nextCursor?: string;
-  /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
-  position?: string;
 }
 
 export type Role =
@@ -3503,14 +3506,14 @@ export type Role =
  * revoked principal. Not in the reference contract.
  */
 export interface PrincipalAddInput {
-  principalId: string;
-  type: ActorType;
-  /** For an agent, the default is `agent`, which also replaces `submitter`. */
-  roles?: Role[];
   /** Individual grants, such as `act-as`, or custom ones that only policies use, such as `team.finance`. */
   grants?: string[];
   /** The time from which the token is rejected. Defaults to the end of the caller's access, and cannot be later. */
   notAfter?: string;
+  principalId: string;
+  /** For an agent, the default is `agent`, which also replaces `submitter`. */
+  roles?: Role[];
+  type: ActorType;
 }
 
 /** Where a principal is defined. */
@@ -3522,30 +3525,30 @@ export interface TokenSummary {
 }
 
 export interface PrincipalSummary {
-  id: string;
-  source: PrincipalSource;
-  roles: string[];
+  addedAt?: string;
   /** The grants that were assigned individually. */
   grants: string[];
+  id: string;
+  /** How often this ID has been revoked, including earlier principals that had it. Absent if never. */
+  revocations?: number;
+  /** Present if the principal is revoked. */
+  revokedAt?: string;
+  roles: string[];
+  source: PrincipalSource;
   /** The principal's tokens, earliest expiry first. */
   tokens: TokenSummary[];
   /** Absent for a user of an identity provider. */
   type?: ActorType;
-  addedAt?: string;
-  /** Present if the principal is revoked. */
-  revokedAt?: string;
-  /** How often this ID has been revoked, including earlier principals that had it. Absent if never. */
-  revocations?: number;
   /** Identifies these roles and grants in `basedOn`. */
   version?: string;
 }
 
 export interface PrincipalAddOutput {
+  /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
+  position?: string;
   principal: PrincipalSummary;
   /** The bearer token. It is not stored, and cannot be retrieved again. */
   token: string;
-  /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
-  position?: string;
 }
 
 /**
@@ -3553,21 +3556,21 @@ export interface PrincipalAddOutput {
  * valid. Unused votes that depended on a removed grant lapse. Not in the reference contract.
  */
 export interface PrincipalChangeInput {
+  /** The principal's `version` that this change replaces. If it has changed, the request is rejected. */
+  basedOn?: string;
+  /** The new individual grants. If omitted, they are unchanged. */
+  grants?: string[];
   principalId: string;
   /** The new roles. If omitted, they are unchanged. */
   roles?: Role[];
-  /** The new individual grants. If omitted, they are unchanged. */
-  grants?: string[];
-  /** The principal's `version` that this change replaces. If it has changed, the request is rejected. */
-  basedOn?: string;
 }
 
 export interface PrincipalChangeOutput {
-  principal: PrincipalSummary;
   /** False if the principal was already in the requested state. */
   changed: boolean;
   /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
   position?: string;
+  principal: PrincipalSummary;
 }
 
 /**
@@ -3575,9 +3578,9 @@ export interface PrincipalChangeOutput {
  * reference contract.
  */
 export interface PrincipalGetInput {
-  principalId: string;
   /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
   atLeast?: string;
+  principalId: string;
 }
 
 export interface OpenVote {
@@ -3587,25 +3590,25 @@ export interface OpenVote {
 
 /** A principal's work in progress. Each list contains at most 100 items. */
 export interface Work {
+  executionCount: number;
   /** The unfinished executions that the principal requested. */
   executions: string[];
-  executionCount: number;
-  /** The principal's votes on steps that have not started, whether or not the quorum has been reached. */
-  votes: OpenVote[];
-  voteCount: number;
+  quorumCount: number;
   /** The open approval requests that too few other approvers can vote on. */
   quorums: OpenVote[];
-  quorumCount: number;
+  scheduleCount: number;
   /** The enabled schedules that the principal owns. */
   schedules: string[];
-  scheduleCount: number;
+  voteCount: number;
+  /** The principal's votes on steps that have not started, whether or not the quorum has been reached. */
+  votes: OpenVote[];
 }
 
 export interface PrincipalGetOutput {
-  principal: PrincipalSummary;
-  work: Work;
   /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
   position?: string;
+  principal: PrincipalSummary;
+  work: Work;
 }
 
 /**
@@ -3613,17 +3616,17 @@ export interface PrincipalGetOutput {
  * were revoked or reinstated. Not in the reference contract.
  */
 export interface PrincipalListInput {
+  cursor?: string;
   includeRevoked?: boolean;
   limit?: number;
-  cursor?: string;
 }
 
 export interface PrincipalListOutput {
   items: PrincipalSummary[];
-  total: number;
   nextCursor?: string;
   /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
   position?: string;
+  total: number;
 }
 
 /**
@@ -3635,11 +3638,11 @@ export interface PrincipalReinstateInput {
 }
 
 export interface PrincipalReinstateOutput {
-  principal: PrincipalSummary;
   /** False if the principal was already in the requested state. */
   changed: boolean;
   /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
   position?: string;
+  principal: PrincipalSummary;
 }
 
 /**
@@ -3654,11 +3657,11 @@ export interface PrincipalRevokeInput {
 }
 
 export interface PrincipalRevokeOutput {
-  principal: PrincipalSummary;
   /** False if the principal was already in the requested state. */
   changed: boolean;
   /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
   position?: string;
+  principal: PrincipalSummary;
 }
 
 /**
@@ -3666,19 +3669,19 @@ export interface PrincipalRevokeOutput {
  * reference contract.
  */
 export interface PrincipalRotateInput {
-  principalId: string;
-  /** How long earlier tokens remain valid. Defaults to 60. Use 0 to revoke them immediately. */
-  overlapMinutes?: number;
   /** The time from which the new token is rejected. Defaults to the latest expiry of the earlier tokens. */
   notAfter?: string;
+  /** How long earlier tokens remain valid. Defaults to 60. Use 0 to revoke them immediately. */
+  overlapMinutes?: number;
+  principalId: string;
 }
 
 export interface PrincipalRotateOutput {
+  /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
+  position?: string;
   principal: PrincipalSummary;
   /** The bearer token. It is not stored, and cannot be retrieved again. */
   token: string;
-  /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
-  position?: string;
 }
 
 /** `controlPlane.retention.get`: Returns the retention period and the legal holds. Not in the reference contract. */
@@ -3686,20 +3689,20 @@ export type RetentionGetInput = Record<string, unknown>;
 
 /** Prevents the erasure of executions and tasks. A hold that lists none covers the whole workspace. */
 export interface PlacedLegalHold {
-  name: string;
   executionIds: string[];
-  taskIds: string[];
-  placedBy: string;
+  name: string;
   placedAt: string;
+  placedBy: string;
   reason?: string;
+  taskIds: string[];
 }
 
 export interface RetentionGetOutput {
-  legalHolds: PlacedLegalHold[];
   /** Omitted if everything is kept. */
   keepMs?: number;
   /** When data of this workspace was last erased. */
   lastErasedAt?: string;
+  legalHolds: PlacedLegalHold[];
   /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
   position?: string;
 }
@@ -3709,19 +3712,19 @@ export interface RetentionGetOutput {
  * whole workspace. Not in the reference contract.
  */
 export interface RetentionHoldInput {
-  name: string;
   executionIds?: string[];
+  name: string;
+  reason?: string;
   /** Opened tasks, with all of their executions. */
   taskIds?: string[];
-  reason?: string;
 }
 
 export interface RetentionHoldOutput {
-  legalHolds: PlacedLegalHold[];
   /** Omitted if everything is kept. */
   keepMs?: number;
   /** When data of this workspace was last erased. */
   lastErasedAt?: string;
+  legalHolds: PlacedLegalHold[];
   /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
   position?: string;
 }
@@ -3733,11 +3736,11 @@ export interface RetentionReleaseInput {
 }
 
 export interface RetentionReleaseOutput {
-  legalHolds: PlacedLegalHold[];
   /** Omitted if everything is kept. */
   keepMs?: number;
   /** When data of this workspace was last erased. */
   lastErasedAt?: string;
+  legalHolds: PlacedLegalHold[];
   /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
   position?: string;
 }
@@ -3753,11 +3756,11 @@ export interface RetentionSetInput {
 }
 
 export interface RetentionSetOutput {
-  legalHolds: PlacedLegalHold[];
   /** Omitted if everything is kept. */
   keepMs?: number;
   /** When data of this workspace was last erased. */
   lastErasedAt?: string;
+  legalHolds: PlacedLegalHold[];
   /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
   position?: string;
 }
@@ -3770,76 +3773,76 @@ export type Overlap = "skip" | "allow";
  * caller. If an identical schedule exists, it is left unchanged. Not in the reference contract.
  */
 export interface ScheduleCreateInput {
-  scheduleId: string;
+  /** The catch-up window in milliseconds: how late a missed run may still be submitted. Defaults to one day. */
+  catchUpMs?: number;
   /**
    * A cron expression with five fields (minute, hour, day of month, month, day of week), or a shortcut such as
    * `@daily`.
    */
   cron: string;
-  /** The text of the intent submitted for each run, up to 64 KiB in UTF-8. */
-  text: string;
-  /** The time zone of the cron expression, such as `Europe/Berlin`. Defaults to `UTC`. */
-  timeZone?: string;
-  /** Additional data. Set `playbook` and `params` to use a playbook of an installed skill. */
-  metadata?: Record<string, unknown>;
+  /** The time limit for each run, in milliseconds. A run that exceeds it fails with `DEADLINE_EXCEEDED`. */
+  deadlineAfterMs?: number;
   /**
    * A plan draft. If omitted, a playbook or an external planner provides the draft. The combined size of `draft` and
    * `metadata` is limited to 64 KiB.
    */
   draft?: Record<string, unknown>;
-  start?: Start;
+  /** Additional data. Set `playbook` and `params` to use a playbook of an installed skill. */
+  metadata?: Record<string, unknown>;
   mode?: Mode;
-  /** The time limit for each run, in milliseconds. A run that exceeds it fails with `DEADLINE_EXCEEDED`. */
-  deadlineAfterMs?: number;
   /** Whether to skip a run while an earlier one is still in progress. Defaults to `skip`. */
   overlap?: Overlap;
-  /** The catch-up window in milliseconds: how late a missed run may still be submitted. Defaults to one day. */
-  catchUpMs?: number;
   /** Whether to replace an existing schedule with this ID. Also requires the `schedule.disable` grant. */
   replace?: boolean;
+  scheduleId: string;
+  start?: Start;
+  /** The text of the intent submitted for each run, up to 64 KiB in UTF-8. */
+  text: string;
+  /** The time zone of the cron expression, such as `Europe/Berlin`. Defaults to `UTC`. */
+  timeZone?: string;
 }
 
 export interface LastRun {
-  executionId: string;
   /** The time the run was scheduled for. */
   at: string;
-  status: Status;
+  executionId: string;
   /** True if a step has an unknown outcome. */
   mayHaveBeenDone?: boolean;
+  status: Status;
 }
 
 export interface ScheduleSummary {
-  scheduleId: string;
-  cron: string;
-  timeZone: string;
-  text: string;
-  /** The principal that created the schedule. Its intents are submitted on behalf of this principal. */
-  owner: string;
-  createdAt: string;
-  start: Start;
-  mode: Mode;
-  overlap: Overlap;
   catchUpMs: number;
-  /** The upcoming run times. Empty if the schedule is disabled or its owner has been revoked. */
-  next: string[];
+  createdAt: string;
+  cron: string;
   deadlineAfterMs?: number;
+  disabledAt?: string;
+  disabledBecause?: string;
+  disabledBy?: string;
+  draft?: Record<string, unknown>;
   /** The most recent run that was not skipped. */
   lastRun?: LastRun;
-  disabledAt?: string;
-  disabledBy?: string;
-  disabledBecause?: string;
+  metadata?: Record<string, unknown>;
+  mode: Mode;
+  /** The upcoming run times. Empty if the schedule is disabled or its owner has been revoked. */
+  next: string[];
+  overlap: Overlap;
+  /** The principal that created the schedule. Its intents are submitted on behalf of this principal. */
+  owner: string;
   /** True if the owner has been revoked. Runs are skipped until the schedule is replaced. */
   ownerRevoked?: boolean;
-  metadata?: Record<string, unknown>;
-  draft?: Record<string, unknown>;
+  scheduleId: string;
+  start: Start;
+  text: string;
+  timeZone: string;
 }
 
 export interface ScheduleCreateOutput {
-  schedule: ScheduleSummary;
   /** Whether this request created the schedule. False if it already existed. */
   created: boolean;
   /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
   position?: string;
+  schedule: ScheduleSummary;
 }
 
 /**
@@ -3847,15 +3850,15 @@ export interface ScheduleCreateOutput {
  * continue. Not in the reference contract.
  */
 export interface ScheduleDisableInput {
-  scheduleId: string;
   reason?: string;
+  scheduleId: string;
 }
 
 export interface ScheduleDisableOutput {
-  scheduleId: string;
   disabledAt: string;
   /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
   position?: string;
+  scheduleId: string;
 }
 
 /**
@@ -3863,8 +3866,10 @@ export interface ScheduleDisableOutput {
  * reference contract.
  */
 export interface ScheduleListInput {
-  /** Returns only this schedule, even if it is disabled. */
-  scheduleId?: string;
+  /** The minimum log position that the response must reflect. */
+  atLeast?: string;
+  /** The `nextCursor` from the previous response. Use the same filters. */
+  cursor?: string;
   /** Whether to include disabled schedules. */
   includeDisabled?: boolean;
   /**
@@ -3873,58 +3878,43 @@ export interface ScheduleListInput {
    */
   includePayloads?: boolean;
   limit?: number;
-  /** The `nextCursor` from the previous response. Use the same filters. */
-  cursor?: string;
-  /** The minimum log position that the response must reflect. */
-  atLeast?: string;
+  /** Returns only this schedule, even if it is disabled. */
+  scheduleId?: string;
 }
 
 export interface ScheduleListOutput {
   items: ScheduleSummary[];
-  total: number;
   nextCursor?: string;
   /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
   position?: string;
+  total: number;
 }
 
 /** `controlPlane.skill.disable`: Disables a skill so that no new work starts with it. */
 export interface SkillDisableInput {
-  skillKey: string;
   /** The acting principal. Specifying anyone other than the caller requires the `act-as` grant. */
   disabledBy: string;
+  reason?: string;
+  skillKey: string;
   /** The version to disable. If omitted, all versions are disabled. */
   version?: string;
-  reason?: string;
 }
 
 /** The status of a skill version. */
 export type SkillStatus = "installed" | "rejected" | "disabled" | "requested";
 
 export interface SkillDisableOutput {
-  skillKey: string;
-  status: SkillStatus;
   disabledAt: string;
-  version?: string;
   /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
   position?: string;
-}
-
-export interface ManifestSkill {
-  key: string;
-  version: string;
-  /** The entry point that runs the skill: `nats:<name>`, `caller` or `builtin:<name>`. */
-  entryPoint: string;
-}
-
-export interface ManifestPublisher {
-  id: string;
-  provenance: string;
-  repositoryUrl?: string;
+  skillKey: string;
+  status: SkillStatus;
+  version?: string;
 }
 
 export interface ArtifactFile {
-  path: string;
   digest: string;
+  path: string;
   /** The file size in bytes. */
   size: number;
 }
@@ -3935,8 +3925,8 @@ export interface ManifestArtifact {
 }
 
 export interface VersionRange {
-  minVersion?: string;
   maxVersion?: string;
+  minVersion?: string;
 }
 
 export interface CapabilityRequirement {
@@ -3950,17 +3940,30 @@ export interface ManifestCompatibility {
   requiredCapabilities?: CapabilityRequirement[];
 }
 
+export interface ManifestPublisher {
+  id: string;
+  provenance: string;
+  repositoryUrl?: string;
+}
+
 export interface ManifestSignature {
   /** The signature algorithm: `ed25519` or `rsa-pss-sha256`. */
   algorithm: string;
-  /** The base64-encoded signature. */
-  signature: string;
+  expiresAt?: string;
+  issuedAt?: string;
+  keyId?: string;
+  metadata?: Record<string, unknown>;
   /** The public key: SPKI in PEM or base64, or the 32 raw bytes of an Ed25519 key in base64. */
   publicKey: string;
-  keyId?: string;
-  issuedAt?: string;
-  expiresAt?: string;
-  metadata?: Record<string, unknown>;
+  /** The base64-encoded signature. */
+  signature: string;
+}
+
+export interface ManifestSkill {
+  /** The entry point that runs the skill: `nats:<name>`, `caller` or `builtin:<name>`. */
+  entryPoint: string;
+  key: string;
+  version: string;
 }
 
 /**
@@ -3969,28 +3972,28 @@ export interface ManifestSignature {
  * arbitrary fields.
  */
 export interface SkillManifest {
-  schemaVersion: string;
-  skill: ManifestSkill;
-  publisher: ManifestPublisher;
   artifact: ManifestArtifact;
   compatibility: ManifestCompatibility;
   /** The skill's actions, playbooks and other metadata. See [`SkillMetadata`]. */
   metadata?: Record<string, unknown>;
+  publisher: ManifestPublisher;
+  schemaVersion: string;
   signature?: ManifestSignature;
+  skill: ManifestSkill;
 }
 
 /** `controlPlane.skill.install`: Verifies a signed manifest and installs the skill if it is trusted. */
 export interface SkillInstallInput {
-  skillKey: string;
-  version: string;
   artifactDigest: string;
-  manifest: SkillManifest;
-  metadata?: Record<string, unknown>;
   /**
    * The reason for lowering an effect or risk, or removing a protective label, compared with an installed version.
    * Outside development, two administrators must each send the same manifest with a reason within seven days.
    */
   loweringReason?: string;
+  manifest: SkillManifest;
+  metadata?: Record<string, unknown>;
+  skillKey: string;
+  version: string;
 }
 
 export interface VerificationIssue {
@@ -3999,89 +4002,89 @@ export interface VerificationIssue {
 }
 
 export interface SkillInstallOutput {
-  installationId: string;
-  skillKey: string;
-  version: string;
-  verified: boolean;
-  status: SkillStatus;
-  installedAt: string;
-  signatureVerified?: boolean;
-  publisherTrusted?: boolean;
   compatibilityVerified?: boolean;
-  manifestDigest?: string;
-  provenance?: string;
+  installationId: string;
+  installedAt: string;
   issues?: VerificationIssue[];
+  manifestDigest?: string;
   /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
   position?: string;
+  provenance?: string;
+  publisherTrusted?: boolean;
+  signatureVerified?: boolean;
+  skillKey: string;
+  status: SkillStatus;
+  verified: boolean;
+  version: string;
 }
 
 /** `controlPlane.skill.list`: Lists skills, ordered by key and then by newest version. */
 export interface SkillListInput {
+  /** The minimum log position that the response must reflect. */
+  atLeast?: string;
+  /** The `nextCursor` from the previous response. Use the same filters. */
+  cursor?: string;
   includeDisabled?: boolean;
   limit?: number;
   /** The number of items to skip. Cannot be combined with `cursor`. */
   offset?: number;
-  /** The `nextCursor` from the previous response. Use the same filters. */
-  cursor?: string;
-  /** The minimum log position that the response must reflect. */
-  atLeast?: string;
 }
 
 export interface PlaybookSummary {
+  description?: string;
   name: string;
   /** The JSON Schema of the playbook's parameters. */
   params: unknown;
-  description?: string;
 }
 
 export interface SkillSummary {
-  skillKey: string;
-  version: string;
-  status: SkillStatus;
-  verified: boolean;
-  /** True if the skill is installed in the workspace `global`, and can be disabled only there. */
-  shared?: boolean;
-  /** The playbooks of the version that new plans use. */
-  playbooks?: PlaybookSummary[];
-  publisher?: string;
-  provenance?: string;
   installedAt?: string;
   manifestDigest?: string;
+  /** The playbooks of the version that new plans use. */
+  playbooks?: PlaybookSummary[];
+  provenance?: string;
+  publisher?: string;
+  /** True if the skill is installed in the workspace `global`, and can be disabled only there. */
+  shared?: boolean;
+  skillKey: string;
+  status: SkillStatus;
+  verified: boolean;
+  version: string;
 }
 
 /** An installed skill whose publisher, signing key or provenance is not trusted. */
 export interface UntrustedSkill {
-  skillKey: string;
-  version: string;
-  manifestDigest: string;
-  /** Whether the skill was installed in the workspace `global`, for all workspaces. */
-  isShared: boolean;
+  /** The suggested fix. */
+  advice: string;
+  /** `PUBLISHER_UNTRUSTED`, `KEY_UNTRUSTED` or `PROVENANCE_UNTRUSTED`. */
+  code: string;
   /**
    * Whether the skill's steps are denied in the caller's workspace. Steps are denied only if the workspace's bundle
    * does not list the publisher. Keys and provenance are enforced only at installation.
    */
   isDenied: boolean;
-  /** `PUBLISHER_UNTRUSTED`, `KEY_UNTRUSTED` or `PROVENANCE_UNTRUSTED`. */
-  code: string;
+  /** Whether the skill was installed in the workspace `global`, for all workspaces. */
+  isShared: boolean;
+  manifestDigest: string;
   /** The cause, and its effect on the skill's steps. */
   message: string;
-  /** The suggested fix. */
-  advice: string;
+  skillKey: string;
+  version: string;
 }
 
 export interface SkillListOutput {
   items: SkillSummary[];
-  /** The total number of matching items, regardless of `limit`. */
-  total: number;
   /** The cursor for the next page. Omitted on the last page. */
   nextCursor?: string;
+  /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
+  position?: string;
+  /** The total number of matching items, regardless of `limit`. */
+  total: number;
   /**
    * The installed skills on this page that the active policy no longer trusts. Omitted if trust could not be checked,
    * because the event log is unavailable.
    */
   untrusted?: UntrustedSkill[];
-  /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
-  position?: string;
 }
 
 /**
@@ -4089,23 +4092,23 @@ export interface SkillListOutput {
  * anything.
  */
 export interface SkillVerifyInput {
-  skillKey: string;
-  version: string;
   artifactDigest: string;
   manifest: SkillManifest;
+  skillKey: string;
+  version: string;
 }
 
 export interface SkillVerifyOutput {
-  verified: boolean;
-  verifiedAt: string;
-  signatureVerified?: boolean;
-  publisherTrusted?: boolean;
   compatibilityVerified?: boolean;
-  manifestDigest?: string;
   issues?: VerificationIssue[];
-  reason?: string;
+  manifestDigest?: string;
   /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
   position?: string;
+  publisherTrusted?: boolean;
+  reason?: string;
+  signatureVerified?: boolean;
+  verified: boolean;
+  verifiedAt: string;
 }
 
 /**
@@ -4113,85 +4116,85 @@ export interface SkillVerifyOutput {
  * expiry. Not in the reference contract.
  */
 export interface TaskApprovalListInput {
-  limit?: number;
-  /** The `nextCursor` from the previous response. */
-  cursor?: string;
   /** The minimum log position that the response must reflect. */
   atLeast?: string;
+  /** The `nextCursor` from the previous response. */
+  cursor?: string;
+  limit?: number;
 }
 
 /** The scope of a standing approval. */
 export interface ApprovedScope {
   kind: ScopeKind;
-  /** Identifies the folders, sites or recipients. */
-  within: string[];
   /** Identifies the targets of the approved call, which later calls may repeat. */
   targets: string[];
+  /** Identifies the folders, sites or recipients. */
+  within: string[];
 }
 
 /** An approval that covers later calls, and the votes behind it. */
 export interface StandingApproval {
-  /** The ID of the approval request that the votes were cast on. */
-  id: string;
-  executionId: string;
-  stepId: string;
+  action: string;
+  amountMax?: Amount;
   /** Empty if the end user confirmed a read, which covers identical reads. */
   approvers: Actor[];
-  uses: string;
-  action: string;
-  vary?: string[];
-  /** Identifies the requester, the inputs that may not differ, and the sensitive values. */
-  covers: string;
-  scope?: ApprovedScope;
-  amountMax?: Amount;
-  /** The policies that required the approval. A call that other policies stop is not covered. */
-  policyIds: string[];
-  /** Whether a declared step covered the approved call. The calls that the approval covers then count as declared. */
-  wasDeclared?: boolean;
-  /** The digest of the approval rule that the votes satisfied. */
-  ruleDigest: string;
   /** The log position of the catalog when the approval began. */
   catalogue: number;
-  usesLeft: number;
+  /** Identifies the requester, the inputs that may not differ, and the sensitive values. */
+  covers: string;
+  executionId: string;
   expiresAt: string;
+  /** The ID of the approval request that the votes were cast on. */
+  id: string;
+  /** The policies that required the approval. A call that other policies stop is not covered. */
+  policyIds: string[];
   revoked?: boolean;
+  /** The digest of the approval rule that the votes satisfied. */
+  ruleDigest: string;
+  scope?: ApprovedScope;
+  stepId: string;
+  uses: string;
+  usesLeft: number;
+  vary?: string[];
+  /** Whether a declared step covered the approved call. The calls that the approval covers then count as declared. */
+  wasDeclared?: boolean;
 }
 
 export interface ListedStandingApproval {
-  /** The task, which may be implicit. */
-  taskId: string;
-  approval: StandingApproval;
   /** The requester of the approved step. */
   agentId?: string;
   /** `approval.amountMax` for display. */
   amountMaxText?: string;
+  approval: StandingApproval;
+  /** The task, which may be implicit. */
+  taskId: string;
 }
 
 export interface TaskApprovalListOutput {
   items: ListedStandingApproval[];
-  total: number;
   /** The cursor for the next page. Omitted on the last page. */
   nextCursor?: string;
   /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
   position?: string;
+  total: number;
 }
 
 /** `controlPlane.task.approval.revoke`: Revokes a standing approval. */
 export interface TaskApprovalRevokeInput {
-  taskId: string;
   approvalId: string;
+  taskId: string;
 }
 
 export interface TaskApprovalRevokeOutput {
-  taskId: string;
-  /** False if the request had already been applied. */
-  changed: boolean;
   /** The in-process calls that `task.close` cancelled, because they were allowed but had not started. */
   cancelled?: string[];
+  /** False if the request had already been applied. */
+  changed: boolean;
   /** The active settings for the hooks of coding agents. Only `task.continue` returns them. */
   hook?: HookSettings;
   /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
   position?: string;
+  taskId: string;
 }
 
 /**
@@ -4203,15 +4206,15 @@ export interface TaskCloseInput {
 }
 
 export interface TaskCloseOutput {
-  taskId: string;
-  /** False if the request had already been applied. */
-  changed: boolean;
   /** The in-process calls that `task.close` cancelled, because they were allowed but had not started. */
   cancelled?: string[];
+  /** False if the request had already been applied. */
+  changed: boolean;
   /** The active settings for the hooks of coding agents. Only `task.continue` returns them. */
   hook?: HookSettings;
   /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
   position?: string;
+  taskId: string;
 }
 
 /**
@@ -4219,30 +4222,30 @@ export interface TaskCloseOutput {
  * the task's host can call this operation, unless it opened the task with `confirm: elicitation`.
  */
 export interface TaskConfirmInput {
-  executionId: string;
-  questionId: string;
   /** False if the user declined, which ends the execution. */
   confirmed: boolean;
+  executionId: string;
+  questionId: string;
 }
 
 export interface TaskConfirmOutput {
-  taskId: string;
-  /** False if the request had already been applied. */
-  changed: boolean;
   /** The in-process calls that `task.close` cancelled, because they were allowed but had not started. */
   cancelled?: string[];
+  /** False if the request had already been applied. */
+  changed: boolean;
   /** The active settings for the hooks of coding agents. Only `task.continue` returns them. */
   hook?: HookSettings;
   /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
   position?: string;
+  taskId: string;
 }
 
 /** An action that a task intends to call. */
 export interface DeclaredStep {
-  /** The action, as `skill.key/action`. */
-  uses: string;
   /** How many calls the declaration covers. Defaults to 1. */
   times?: number;
+  /** The action, as `skill.key/action`. */
+  uses: string;
   /** Inputs that a call must have. Its other inputs are not compared. */
   with?: Record<string, unknown>;
 }
@@ -4252,23 +4255,23 @@ export interface DeclaredStep {
  * Only the task's host can call this operation.
  */
 export interface TaskContinueInput {
-  taskId: string;
   /** The user's own words, up to 64 KiB. Values in them are trusted. */
   request: string;
   /** The steps that the message asks for. They add to the declared ones, and restrict no other call. */
   steps?: DeclaredStep[];
+  taskId: string;
 }
 
 export interface TaskContinueOutput {
-  taskId: string;
-  /** False if the request had already been applied. */
-  changed: boolean;
   /** The in-process calls that `task.close` cancelled, because they were allowed but had not started. */
   cancelled?: string[];
+  /** False if the request had already been applied. */
+  changed: boolean;
   /** The active settings for the hooks of coding agents. Only `task.continue` returns them. */
   hook?: HookSettings;
   /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
   position?: string;
+  taskId: string;
 }
 
 /**
@@ -4282,40 +4285,28 @@ export interface TaskDeclareInput {
 }
 
 export interface TaskDeclareOutput {
-  taskId: string;
-  /** False if the request had already been applied. */
-  changed: boolean;
   /** The in-process calls that `task.close` cancelled, because they were allowed but had not started. */
   cancelled?: string[];
+  /** False if the request had already been applied. */
+  changed: boolean;
   /** The active settings for the hooks of coding agents. Only `task.continue` returns them. */
   hook?: HookSettings;
   /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
   position?: string;
+  taskId: string;
 }
 
 /** `controlPlane.task.get`: Returns a task with its timeline. Specify either `taskId` or `principalId`. */
 export interface TaskGetInput {
-  taskId?: string;
-  /** Selects the implicit task of this principal. */
-  principalId?: string;
-  /** The number of executions in the timeline. The newest are returned first. */
-  limit?: number;
-  /** The `nextCursor` of the previous response, to get earlier executions. */
-  cursor?: string;
   /** The minimum log position that the timeline must reflect. */
   atLeast?: string;
-}
-
-/** A kind of data that a call may return. */
-export type DataLabel = "personal" | "secret" | "untrusted";
-
-/** A kind of data that a task has read. */
-export interface TaskRead {
-  label: DataLabel;
-  /** The first call that could return such data. */
-  first: TaskCall;
-  /** The time of the latest such call. */
-  lastAt: string;
+  /** The `nextCursor` of the previous response, to get earlier executions. */
+  cursor?: string;
+  /** The number of executions in the timeline. The newest are returned first. */
+  limit?: number;
+  /** Selects the implicit task of this principal. */
+  principalId?: string;
+  taskId?: string;
 }
 
 /** A declared step, and how often it was used. */
@@ -4324,40 +4315,43 @@ export interface DeclaredUse {
   used: number;
 }
 
+/** A kind of data that a call may return. */
+export type DataLabel = "personal" | "secret" | "untrusted";
+
+/** A kind of data that a task has read. */
+export interface TaskRead {
+  /** The first call that could return such data. */
+  first: TaskCall;
+  label: DataLabel;
+  /** The time of the latest such call. */
+  lastAt: string;
+}
+
 /**
  * The state of a task. Fields with personal data are returned only to the host, the agent, and callers with both
  * `trace.read` and `trace.payloads`.
  */
 export interface TaskRecord {
-  taskId: string;
-  status: TaskStatus;
-  reads: TaskRead[];
-  /** The standing approvals that are neither revoked nor expired. One without uses still covers its waiting calls. */
-  standingApprovals: StandingApproval[];
-  hostId?: string;
   agentId?: string;
-  request?: string;
-  /** The user's later messages, oldest first. */
-  laterRequests?: string[];
-  endUser?: string;
-  openedAt?: string;
-  expiresAt?: string;
-  /** True if the agent or the host has been revoked, so that the task's token no longer works. */
-  tokenRevoked?: boolean;
   /** Present if the task has declared its steps. */
   declaredSteps?: DeclaredUse[];
+  endUser?: string;
+  expiresAt?: string;
+  hostId?: string;
+  /** The user's later messages, oldest first. */
+  laterRequests?: string[];
+  openedAt?: string;
+  reads: TaskRead[];
+  request?: string;
+  /** The standing approvals that are neither revoked nor expired. One without uses still covers its waiting calls. */
+  standingApprovals: StandingApproval[];
+  status: TaskStatus;
+  taskId: string;
+  /** True if the agent or the host has been revoked, so that the task's token no longer works. */
+  tokenRevoked?: boolean;
 }
 
 export interface TaskStep {
-  stepId: string;
-  /** The action, as `skill.key/action`. */
-  uses: string;
-  status: StepStatus;
-  reasons: string[];
-  origins: InputOrigin[];
-  verdict?: Verdict;
-  /** The start of the step's inputs, as JSON text. Returned only to callers who can read the execution's payloads. */
-  inputsPreview?: string;
   /**
    * The number of the call. Omitted until the step is allowed to start, and if an implicit task did not need to record
    * it.
@@ -4365,56 +4359,65 @@ export interface TaskStep {
   call?: number;
   /** Present if a declared step covers the step. */
   declared?: boolean;
+  /** The start of the step's inputs, as JSON text. Returned only to callers who can read the execution's payloads. */
+  inputsPreview?: string;
+  origins: InputOrigin[];
+  reasons: string[];
+  status: StepStatus;
+  stepId: string;
+  /** The action, as `skill.key/action`. */
+  uses: string;
+  verdict?: Verdict;
 }
 
 export interface TaskExecution {
-  executionId: string;
-  createdAt: string;
-  status: Status;
-  mode: Mode;
-  /** The steps of the plan. Empty if there is no plan. */
-  steps: TaskStep[];
-  /** The execution in plain words. */
-  summary?: CallSummary;
   /** Each call in plain words, as in `controlPlane.execution.get`. */
   calls?: CallSummary[];
-  /** True if a step has an unknown outcome. */
-  mayHaveBeenDone?: boolean;
+  createdAt: string;
+  executionId: string;
   /** Why the execution failed. */
   failure?: string;
+  /** True if a step has an unknown outcome. */
+  mayHaveBeenDone?: boolean;
+  mode: Mode;
+  status: Status;
+  /** The steps of the plan. Empty if there is no plan. */
+  steps: TaskStep[];
   subtask?: number;
+  /** The execution in plain words. */
+  summary?: CallSummary;
 }
 
 export interface TaskGetOutput {
-  task: TaskRecord;
-  /** The task's executions, newest first. */
-  timeline: TaskExecution[];
   nextCursor?: string;
   /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
   position?: string;
+  task: TaskRecord;
+  /** The task's executions, newest first. */
+  timeline: TaskExecution[];
 }
 
 /** `controlPlane.task.list`: Lists the tasks that hosts have opened, newest first. Implicit tasks are not listed. */
 export interface TaskListInput {
-  status?: TaskStatus;
   agentId?: string;
+  /** The minimum log position that the response must reflect. */
+  atLeast?: string;
+  /** The `nextCursor` from the previous response. Use the same filters. */
+  cursor?: string;
   /** Filters by end user. Matches only tasks whose personal data the caller can read. */
   endUser?: string;
   limit?: number;
-  /** The `nextCursor` from the previous response. Use the same filters. */
-  cursor?: string;
-  /** The minimum log position that the response must reflect. */
-  atLeast?: string;
+  status?: TaskStatus;
 }
 
 export interface TaskListOutput {
   items: TaskOverview[];
-  /** The total number of matching tasks, regardless of `limit`. */
-  total: number;
   /** The cursor for the next page. Omitted on the last page. */
   nextCursor?: string;
   /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
   position?: string;
+  /** The total number of matching tasks, regardless of `limit`. */
+  total: number;
 }
 
 /**
@@ -4424,32 +4427,32 @@ export interface TaskListOutput {
 export interface TaskOpenInput {
   /** The agent that the token acts as. */
   agentId: string;
+  /** Lets the end user confirm a waiting call instead of an approver, where policy accepts that. */
+  confirm?: ConfirmationChannel;
+  /** The person that the agent acts for, in the host's own terms. */
+  endUser?: string;
+  /** The lifetime of the task. Defaults to 24 hours. */
+  lifetimeMs?: number;
   /**
    * The user's own words, up to 64 KiB. Values in them are trusted, so include nothing that a model or an outsider
    * wrote.
    */
   request: string;
-  /** The person that the agent acts for, in the host's own terms. */
-  endUser?: string;
   /** The steps to declare. The agent then cannot declare any. An empty list declares a task that only reads. */
   steps?: DeclaredStep[];
-  /** Lets the end user confirm a waiting call instead of an approver, where policy accepts that. */
-  confirm?: ConfirmationChannel;
-  /** The lifetime of the task. Defaults to 24 hours. */
-  lifetimeMs?: number;
 }
 
 export interface TaskOpenOutput {
-  taskId: string;
-  /** The bearer token for `/mcp` and the API. It is returned only once. */
-  token: string;
   expiresAt: string;
-  /** The number of the subtask. */
-  subtask?: number;
   /** The active settings for the hooks of coding agents. Only `task.open` returns them. */
   hook?: HookSettings;
   /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
   position?: string;
+  /** The number of the subtask. */
+  subtask?: number;
+  taskId: string;
+  /** The bearer token for `/mcp` and the API. It is returned only once. */
+  token: string;
 }
 
 /**
@@ -4457,32 +4460,38 @@ export interface TaskOpenOutput {
  * request, declared steps and standing approvals, and everything that either of them reads.
  */
 export interface TaskSubtaskOpenInput {
-  taskId: string;
   /** Defaults to the task's agent. */
   agentId?: string;
   description?: string;
+  taskId: string;
 }
 
 export interface TaskSubtaskOpenOutput {
-  taskId: string;
-  /** The bearer token for `/mcp` and the API. It is returned only once. */
-  token: string;
   expiresAt: string;
-  /** The number of the subtask. */
-  subtask?: number;
   /** The active settings for the hooks of coding agents. Only `task.open` returns them. */
   hook?: HookSettings;
   /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
   position?: string;
+  /** The number of the subtask. */
+  subtask?: number;
+  taskId: string;
+  /** The bearer token for `/mcp` and the API. It is returned only once. */
+  token: string;
 }
 
 /** `controlPlane.trace.get`: Returns the audit trail of an execution: all of its events, in order. */
 export interface TraceGetInput {
+  /** Returns only the events after this version. */
+  after?: number;
+  /** The minimum log position that the response must reflect. */
+  atLeast?: string;
   executionId: string;
   /**
    * Whether to include event payloads. Also requires the `trace.payloads` grant, unless the caller is the requester.
    */
   includePayloads?: boolean;
+  /** The maximum number of entries to return. If omitted, all entries are returned. */
+  limit?: number;
   /**
    * Whether payloads contain secrets unmasked, which the access log records. Defaults to true, so that payloads match
    * their digests. Nothing is masked for the requester.
@@ -4490,48 +4499,42 @@ export interface TraceGetInput {
   revealSecrets?: boolean;
   /** Returns only the events of this step. */
   stepId?: string;
-  /** Returns only the events after this version. */
-  after?: number;
-  /** The maximum number of entries to return. If omitted, all entries are returned. */
-  limit?: number;
-  /** The minimum log position that the response must reflect. */
-  atLeast?: string;
 }
 
 /** An event in a trace. */
 export interface TraceEntry {
-  timestamp: string;
-  stage: Stage;
-  /** The execution's status after the event. */
-  status: Status;
   /** The principal that caused the event, if any. */
   actorId?: string;
   /** The principal that acted on behalf of `actorId`, if any. */
   actorVia?: string;
-  /** Details that distinguish this event from others of its type. Contains no personal data. */
-  metadata?: Record<string, unknown>;
   /** The event's name, such as `execution.step.started`. */
   event?: string;
   eventId?: string;
-  /** The event's position within the execution, starting at 1. */
-  version?: number;
-  /** The service that wrote the event. */
-  service?: string;
-  stepId?: string;
   /** The hash of the stored event. The next entry is chained to it. */
   hash?: string;
+  /** Details that distinguish this event from others of its type. Contains no personal data. */
+  metadata?: Record<string, unknown>;
   payload?: Record<string, unknown>;
+  /** The service that wrote the event. */
+  service?: string;
+  stage: Stage;
+  /** The execution's status after the event. */
+  status: Status;
+  stepId?: string;
+  timestamp: string;
+  /** The event's position within the execution, starting at 1. */
+  version?: number;
 }
 
 export interface TraceGetOutput {
-  executionId: string;
   entries: TraceEntry[];
+  executionId: string;
   /** The `after` value for the next page. Omitted on the last page. */
   nextAfter?: number;
-  /** True if secrets were replaced by `[MASKED SECRET]`. */
-  secretsMasked?: boolean;
   /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
   position?: string;
+  /** True if secrets were replaced by `[MASKED SECRET]`. */
+  secretsMasked?: boolean;
 }
 
 /**
@@ -4540,31 +4543,31 @@ export interface TraceGetOutput {
  * administrator activates a policy. Not in the reference contract.
  */
 export interface WorkspaceCreateInput {
-  name: string;
   adminId: string;
   /**
    * The administrator's bearer token: 32 random bytes in lowercase hexadecimal. Only its hash is stored. Repeating the
    * request with the same token completes an interrupted creation.
    */
   adminToken: string;
+  name: string;
 }
 
 export interface WorkspaceSummary {
-  name: string;
-  /** The number of principals that are not revoked, excluding the users of identity providers. */
-  principalCount: number;
-  hasPolicy: boolean;
   /** Absent if the principals file or an identity provider introduced the workspace. */
   createdAt?: string;
   createdBy?: string;
+  hasPolicy: boolean;
+  name: string;
+  /** The number of principals that are not revoked, excluding the users of identity providers. */
+  principalCount: number;
 }
 
 export interface WorkspaceCreateOutput {
-  workspace: WorkspaceSummary;
   /** False if an earlier request with the same token had already completed. */
   changed: boolean;
   /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
   position?: string;
+  workspace: WorkspaceSummary;
 }
 
 /**
@@ -4572,16 +4575,16 @@ export interface WorkspaceCreateOutput {
  * Not in the reference contract.
  */
 export interface WorkspaceListInput {
-  limit?: number;
   cursor?: string;
+  limit?: number;
 }
 
 export interface WorkspaceListOutput {
   items: WorkspaceSummary[];
-  total: number;
   nextCursor?: string;
   /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
   position?: string;
+  total: number;
 }
 
 /** The request and response types of each operation. */

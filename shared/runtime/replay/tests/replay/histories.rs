@@ -59,8 +59,8 @@ async fn the_histories_contain_every_event_that_has_a_decider() {
         EventName::PrincipalAdded,
         EventName::PrincipalChanged,
         EventName::PrincipalTokensChanged,
-        EventName::PrincipalRevoked,
         EventName::ConnectionChanged,
+        EventName::PrincipalRevoked,
         EventName::TaskOpened,
         EventName::TaskContinued,
         EventName::SubtaskOpened,
@@ -74,14 +74,13 @@ async fn the_histories_contain_every_event_that_has_a_decider() {
         EventName::TaskResultRecorded,
         EventName::SkillRejected,
         EventName::PolicyRefused,
-        // These two have deciders. The simulation replays them.
+        // These have deciders. The simulation or the tests in `batches` replay them.
         EventName::VoteLapsed,
+        EventName::ConnectionRequested,
         EventName::StepQueued,
         // The tests in `batches` replay these.
         EventName::BatchStarted,
         EventName::BatchFinished,
-        // The tests in `batches::accounts` replay this one.
-        EventName::ConnectionRequested,
         // The CLI's tests replay this one.
         EventName::StepOffered,
         // The bridge's tests replay questions and answers.

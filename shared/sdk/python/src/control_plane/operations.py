@@ -36,32 +36,32 @@ Code = Literal[
 class Finding(TypedDict):
     """A validation error in a draft. All errors are reported together."""
 
-    # A JSON pointer to the location in the draft.
-    path: str
     # A stable error code, such as `UNKNOWN_SKILL`.
     code: str
     # A description of the problem and how to fix it.
     message: str
+    # A JSON pointer to the location in the draft.
+    path: str
 
 
 class Problem(TypedDict):
     """An error response in RFC 9457 format."""
 
-    # The problem type: `urn:control-plane:problem:<code>`.
-    type: str
-    title: str
-    # The HTTP status code.
-    status: int
-    detail: str
-    # The path of the execution that the request refers to, or otherwise the request path.
-    instance: NotRequired[str]
     code: Code
-    # The request's trace ID, if it included a `traceparent`.
-    traceId: NotRequired[str]
+    detail: str
     # All validation errors in the request.
     findings: NotRequired[list[Finding]]
+    # The path of the execution that the request refers to, or otherwise the request path.
+    instance: NotRequired[str]
     # The log position of the request, if it was recorded. Pass it as `atLeast` to query the outcome.
     position: NotRequired[str]
+    # The HTTP status code.
+    status: int
+    title: str
+    # The request's trace ID, if it included a `traceparent`.
+    traceId: NotRequired[str]
+    # The problem type: `urn:control-plane:problem:<code>`.
+    type: str
 
 # What an access record reports. A `dropped` record counts the occurrences or records that a limit discarded.
 AccessKind = Literal[
@@ -74,16 +74,16 @@ class AccessListInput(TypedDict):
     backups and restores, in the order they were stored. The list contains the records of the caller's workspace and
     those that belong to no workspace."""
 
+    # The `nextCursor` from the previous response. Use the same filters.
+    cursor: NotRequired[str]
     kind: NotRequired[AccessKind]
+    limit: NotRequired[int]
     # Filters by the principal that made the request.
     principalId: NotRequired[str]
     # Omits records whose last occurrence is before this time.
     since: NotRequired[str]
     # Omits records whose first occurrence is at or after this time.
     until: NotRequired[str]
-    limit: NotRequired[int]
-    # The `nextCursor` from the previous response. Use the same filters.
-    cursor: NotRequired[str]
 
 # How a request arrived. `broker` is a CLI command that connected directly to the broker.
 AccessTransport = Literal["http", "nats", "inbox", "broker"]
@@ -94,26 +94,26 @@ class AccessRecord(TypedDict):
 
     # The time of the first occurrence.
     at: str
-    # The time of the last occurrence.
-    lastAt: str
-    # The number of occurrences. No occurrence is counted in more than one record.
-    count: int
-    kind: AccessKind
-    # Omitted if the caller is unknown, or if the access covers all workspaces.
-    workspaceId: NotRequired[str]
-    # The principal that made the request, if it is known.
-    principalId: NotRequired[str]
-    transport: NotRequired[AccessTransport]
-    # The operation, the route of a feed or sign-in, or the command that connected to the broker.
-    operation: NotRequired[str]
-    executionId: NotRequired[str]
-    scheduleId: NotRequired[str]
-    # The requester of the execution or schedule.
-    ownerId: NotRequired[str]
     # The error code that the caller received, such as `FORBIDDEN`.
     code: NotRequired[str]
+    # The number of occurrences. No occurrence is counted in more than one record.
+    count: int
+    executionId: NotRequired[str]
+    kind: AccessKind
+    # The time of the last occurrence.
+    lastAt: str
+    # The operation, the route of a feed or sign-in, or the command that connected to the broker.
+    operation: NotRequired[str]
+    # The requester of the execution or schedule.
+    ownerId: NotRequired[str]
+    # The principal that made the request, if it is known.
+    principalId: NotRequired[str]
     # A human-readable explanation.
     reason: NotRequired[str]
+    scheduleId: NotRequired[str]
+    transport: NotRequired[AccessTransport]
+    # Omitted if the caller is unknown, or if the access covers all workspaces.
+    workspaceId: NotRequired[str]
 
 
 class AccessListOutput(TypedDict):
@@ -127,25 +127,22 @@ class ActionListInput(TypedDict):
     """`controlPlane.action.list`: Lists the available actions, ordered by skill and action. For each skill, it returns
     the version that a plan uses if it does not specify one. Not in the reference contract."""
 
-    # Text to search for in an action's name, description and labels. Case-insensitive, 1 to 200 characters.
-    text: NotRequired[str]
-    skillKey: NotRequired[str]
+    # The minimum log position that the response must reflect.
+    atLeast: NotRequired[str]
+    # The `nextCursor` from the previous response. Use the same filters.
+    cursor: NotRequired[str]
     # Lists only the actions that a draft for this execution can use. It omits those that run in their caller, and those
     # that policy denies to its requester for all inputs. The caller must be allowed to read the execution.
     forExecution: NotRequired[str]
+    limit: NotRequired[int]
     # Omits the actions that policy denies to the caller over MCP, whatever the inputs, time and task state.
     omitDenied: NotRequired[bool]
-    limit: NotRequired[int]
-    # The `nextCursor` from the previous response. Use the same filters.
-    cursor: NotRequired[str]
-    # The minimum log position that the response must reflect.
-    atLeast: NotRequired[str]
+    skillKey: NotRequired[str]
+    # Text to search for in an action's name, description and labels. Case-insensitive, 1 to 200 characters.
+    text: NotRequired[str]
 
 # The kind of side effect that an action has.
 Effect = Literal["read", "write", "external", "money", "irreversible"]
-
-# The risk level declared by the publisher. Policies and facts can raise it but never lower it.
-DeclaredRisk = Literal["low", "medium", "high"]
 
 
 class McpListing1(TypedDict):
@@ -190,58 +187,61 @@ McpListing = McpListing1 | McpListing2 | McpListing3 | McpListing4 | McpListing5
 class MoneyInput(TypedDict):
     """An input that contains an amount of money. In a pointer, `*` selects every item of an array."""
 
-    # The JSON pointer of the input.
-    pointer: str
-    # True if the input is in minor units, such as 1250 for 12.50 EUR. Otherwise, it is a decimal.
-    isMinor: bool
     # The JSON pointer of the ISO 4217 code.
     currency: NotRequired[str]
     # The ISO 4217 code that applies when the inputs contain no currency.
     defaultCurrency: NotRequired[str]
+    # True if the input is in minor units, such as 1250 for 12.50 EUR. Otherwise, it is a decimal.
+    isMinor: bool
+    # The JSON pointer of the input.
+    pointer: str
+
+# The risk level declared by the publisher. Policies and facts can raise it but never lower it.
+DeclaredRisk = Literal["low", "medium", "high"]
 
 
 class ActionSummary(TypedDict):
     """An action that a step can use."""
 
-    # The name to use in a draft, such as `support.refunds/refund`.
-    uses: str
-    skillKey: str
-    version: str
     action: str
+    description: NotRequired[str]
+    effect: Effect
     # The JSON Schema of the action's inputs.
     input: Any
-    # The JSON Schema of the action's output.
-    output: Any
-    effect: Effect
-    # The risk declared by the publisher. Policy may assign a higher risk.
-    risk: DeclaredRisk
-    labels: list[str]
-    description: NotRequired[str]
     # Whether a worker is currently connected for the action. Omitted if the broker does not report this.
     isServed: NotRequired[bool]
     # Present if a bridge reports that the action's tool has changed or no longer exists. Its calls fail until the tool
     # is imported again.
     isToolChanged: NotRequired[bool]
-    # Present if the action runs in its caller, which must use `call.authorize`.
-    runsInCaller: NotRequired[bool]
-    # The names of the inputs that policies can read.
-    visible: NotRequired[list[str]]
+    labels: list[str]
     # Present if the action was imported from an MCP server.
     mcp: NotRequired[McpListing]
     # The inputs that contain money. Present if the action declares an amount.
     moneyInputs: NotRequired[list[MoneyInput]]
+    # The JSON Schema of the action's output.
+    output: Any
+    # The risk declared by the publisher. Policy may assign a higher risk.
+    risk: DeclaredRisk
+    # Present if the action runs in its caller, which must use `call.authorize`.
+    runsInCaller: NotRequired[bool]
+    skillKey: str
+    # The name to use in a draft, such as `support.refunds/refund`.
+    uses: str
+    version: str
+    # The names of the inputs that policies can read.
+    visible: NotRequired[list[str]]
 
 
 class ActionListOutput(TypedDict):
     items: list[ActionSummary]
-    # The total number of matching items, regardless of `limit`.
-    total: int
     # The cursor for the next page. Omitted on the last page.
     nextCursor: NotRequired[str]
-    # The descriptions of the skills on this page.
-    skillDescriptions: NotRequired[dict[str, str]]
     # An opaque log position. Pass it back unchanged; do not parse or compare it.
     position: NotRequired[str]
+    # The descriptions of the skills on this page.
+    skillDescriptions: NotRequired[dict[str, str]]
+    # The total number of matching items, regardless of `limit`.
+    total: int
 
 
 class ApprovalListInput(TypedDict):
@@ -250,14 +250,63 @@ class ApprovalListInput(TypedDict):
 
     # Whether to include approvals that only others can vote on.
     all: NotRequired[bool]
-    executionId: NotRequired[str]
-    limit: NotRequired[int]
-    # The `nextCursor` from the previous response. Use the same filters.
-    cursor: NotRequired[str]
     # The minimum log position that the response must reflect.
     atLeast: NotRequired[str]
+    # The `nextCursor` from the previous response. Use the same filters.
+    cursor: NotRequired[str]
+    executionId: NotRequired[str]
+    limit: NotRequired[int]
 
-RiskTier = Literal["low", "medium", "blocked", "high"]
+# The status of a similar step or an earlier attempt.
+AlikeStatus = Literal["completed", "waiting", "started", "may_have_been_done"]
+
+
+class AlikeStep(TypedDict):
+    """Another step with a similar effect."""
+
+    executionId: str
+    # True if it has the same inputs.
+    isSame: NotRequired[bool]
+    # The item that it is similar to, if the request is for a batch.
+    item: NotRequired[str]
+    # The time the step entered this status.
+    since: str
+    status: AlikeStatus
+    stepId: str
+
+
+class Amount(TypedDict):
+    """A monetary amount in minor units. For example, 12.50 EUR is 1250."""
+
+    # The ISO 4217 currency code.
+    currency: str
+    minor: int
+
+
+class DroppedItem(TypedDict):
+    """An item that was removed from a batch."""
+
+    by: str
+    reason: str
+    stepId: str
+
+
+class BatchProgress(TypedDict):
+    """The items of a batch, counted by state."""
+
+    compensated: int
+    # The items that completed and were not compensated.
+    completed: int
+    # The items that approvers rejected, or that a retry dropped.
+    dropped: list[DroppedItem]
+    # The items that failed, including those with an unknown outcome.
+    failed: int
+    # The length of the list.
+    items: int
+    # The items that are running or have not started.
+    remaining: int
+    # The items whose condition is false.
+    skipped: int
 
 
 class Eligible1(TypedDict):
@@ -272,289 +321,228 @@ class Eligible2(TypedDict):
 
 Eligible = Eligible1 | Eligible2
 
-
-class Vote(TypedDict):
-    # The principal that sent the vote.
-    by: str
-    approvedAt: str
-    # The approver, if `by` acted on their behalf.
-    onBehalfOf: NotRequired[str]
-
 DeputyPeriod = TypedDict("DeputyPeriod", {
-    "who": "Eligible",
     "from": "str",
     "until": "str",
+    "who": "Eligible",
 })
 
 
-class DroppedItem(TypedDict):
-    """An item that was removed from a batch."""
-
-    stepId: str
+class Vote(TypedDict):
+    approvedAt: str
+    # The principal that sent the vote.
     by: str
-    reason: str
-
-
-class BatchProgress(TypedDict):
-    """The items of a batch, counted by state."""
-
-    # The length of the list.
-    items: int
-    # The items that completed and were not compensated.
-    completed: int
-    compensated: int
-    # The items that failed, including those with an unknown outcome.
-    failed: int
-    # The items whose condition is false.
-    skipped: int
-    # The items that are running or have not started.
-    remaining: int
-    # The items that approvers rejected, or that a retry dropped.
-    dropped: list[DroppedItem]
+    # The approver, if `by` acted on their behalf.
+    onBehalfOf: NotRequired[str]
 
 
 class OpenApproval(TypedDict):
     """A pending approval, including the values that an approver specifies in a vote."""
 
-    blockId: str
-    planHash: str
-    inputsDigest: str
-    # The number of distinct approvers required.
-    quorum: int
-    eligible: list[Eligible]
-    # Whether a vote must include the plan's hash.
-    planHashRequired: bool
-    votes: list[Vote]
-    expiresAt: str
-    reason: str
-    # Additional approvers, each eligible for a limited period.
-    deputies: NotRequired[list[DeputyPeriod]]
-    # The principals who cannot approve because they wrote or changed the inputs, or because a high-risk step acts for
-    # them. The requester is not listed.
-    excluded: NotRequired[list[str]]
     # Present if the vote covers a batch. To drop one item, reject the step `<stepId>-<index>`.
     batch: NotRequired[BatchProgress]
-
-PartKind = Literal["text", "money", "value", "code"]
-
-
-class Amount(TypedDict):
-    """A monetary amount in minor units. For example, 12.50 EUR is 1250."""
-
-    minor: int
-    # The ISO 4217 currency code.
-    currency: str
-
-
-class SentencePart(TypedDict):
-    kind: PartKind
-    text: str
-    # Present if `kind` is `money`.
-    amount: NotRequired[Amount]
-
-
-class Sentence(TypedDict):
-    """Plain text, and its parts for clients that format money and distinguish values from the surrounding words."""
-
-    # The concatenation of `parts`.
-    text: str
-    parts: list[SentencePart]
-
-# The outcome of a call. The values that most need attention are listed first.
-CallOutcome = Literal[
-    "failed", "cancelled", "done", "unknown", "waiting", "held", "denied", "rejected", "expired", "running", "undone",
-    "previewed", "not_run"
-]
-
-ConfirmationMethod = Literal["prompt", "command", "always", "host", "elicitation"]
-
-
-class ReportedConfirmation(TypedDict):
-    """The confirmation that replaces the approval of a call."""
-
-    method: ConfirmationMethod
-    # The host, or the agent whose MCP client asked. The control plane cannot verify its report.
-    reportedBy: str
-    # Whether the end user confirmed the call. Omitted until the host has reported it.
-    isConfirmed: NotRequired[bool]
-
-# Who asks the end user of a task about its waiting calls.
-ConfirmationChannel = Literal["host", "elicitation"]
-
-# How strongly a call resembles an attack.
-WarningLevel = Literal["routine", "caution", "danger"]
-
-
-class Question(TypedDict):
-    """What to ask the end user about a waiting call."""
-
-    # The ID of the call's approval request, which is valid only for its current inputs.
-    id: str
-    channel: ConfirmationChannel
-    level: WarningLevel
-    # The warning, the call, and the origin of each target that the user did not name. The agent's text is in quotes.
-    message: Sentence
-
-NextActionKind = Literal[
-    "vote", "resolve", "retry", "resume", "lift_hold", "start", "signal", "resubmit", "investigate"
-]
-
-
-class NextAction(TypedDict):
-    action: NextActionKind
-    # One or two sentences that explain the action.
-    text: str
-
-
-class CallSummary(TypedDict):
-    """A call in plain words. The summary of an execution is that of its most important call, with the outcome of the
-    whole execution. Secrets are always masked."""
-
-    # What the call does, such as `Refund 950.00 EUR to LT601010012345678901`.
-    title: Sentence
-    outcome: CallOutcome
-    # The outcome with who or what decided it, such as `Rejected by ann` or `Waiting for ann or bob`.
-    outcomeText: str
-    # The time at which the call reached this outcome.
-    at: str
-    # Omitted if there is no plan.
-    stepId: NotRequired[str]
-    # The action, as `skill.key/action`.
-    tool: NotRequired[str]
-    # The personal account with which the call runs, in words.
-    account: NotRequired[str]
-    effect: NotRequired[Effect]
-    # The money that the call moves or would have moved. For a batch, the total of the items that were not dropped.
-    amount: NotRequired[Amount]
-    # The money that has moved and was not returned, by currency. For an execution, this includes all calls.
-    moved: NotRequired[list[Amount]]
-    # The payee, path, URL or other value that the call acts on. It is also part of `title`.
-    target: NotRequired[str]
-    # True if `title` omits input values that the caller may not read.
-    valuesHidden: NotRequired[bool]
-    # The deciding reason: why the call failed, was stopped, required approval or was allowed.
-    reason: NotRequired[Sentence]
-    # Further reasons and technical details, including error codes.
-    details: NotRequired[list[str]]
-    # The approvers whose votes count, including those of a standing approval.
-    approvedBy: NotRequired[list[str]]
-    # The principal that rejected, cancelled, paused, held or resolved the call.
-    decidedBy: NotRequired[str]
-    # The IDs of the policies that denied the call.
-    deniedBy: NotRequired[list[str]]
-    # True if the call would have required approval without trial mode.
-    trial: NotRequired[bool]
-    # Present if the end user's confirmation replaces an approval.
-    confirmation: NotRequired[ReportedConfirmation]
-    # Present while the end user can confirm the call, if the caller may read its inputs.
-    question: NotRequired[Question]
-    # The person who answered the question, if the caller may read the call's inputs. `outcomeText` then names them.
-    endUser: NotRequired[str]
-    # The safe next action, if someone can or must act.
-    next: NotRequired[NextAction]
-    # The number of items, if the call is a batch.
-    items: NotRequired[int]
-    # The batch that the call belongs to, if it is an item.
-    itemOf: NotRequired[str]
-    # The number of further calls. Only the summary of an execution has it.
-    otherCalls: NotRequired[int]
-
-# The status of a similar step or an earlier attempt.
-AlikeStatus = Literal["completed", "waiting", "started", "may_have_been_done"]
-
-
-class AlikeStep(TypedDict):
-    """Another step with a similar effect."""
-
-    executionId: str
-    stepId: str
-    status: AlikeStatus
-    # The time the step entered this status.
-    since: str
-    # The item that it is similar to, if the request is for a batch.
-    item: NotRequired[str]
-    # True if it has the same inputs.
-    isSame: NotRequired[bool]
-
-
-class SimilarRejection(TypedDict):
-    """A step with a similar effect that an approver rejected."""
-
-    executionId: str
-    stepId: str
-    by: str
-    at: str
-    # The first 300 characters of the approver's reason, with secrets masked.
+    blockId: str
+    # Additional approvers, each eligible for a limited period.
+    deputies: NotRequired[list[DeputyPeriod]]
+    eligible: list[Eligible]
+    # The principals who cannot approve because they wrote or changed the inputs, or because the step acts for them. The
+    # requester is not listed.
+    excluded: NotRequired[list[str]]
+    expiresAt: str
+    inputsDigest: str
+    planHash: str
+    # Whether a vote must include the plan's hash.
+    planHashRequired: bool
+    # The number of distinct approvers required.
+    quorum: int
     reason: str
-    # The item that it is similar to, if the request is for a batch.
-    item: NotRequired[str]
-    # True if it had the same inputs.
-    isSame: NotRequired[bool]
-    # True if the approver rejected its whole batch, or another step of its plan.
-    withOthers: NotRequired[bool]
-
-# The kind of change that affected a step's inputs.
-ChangeKind = Literal["correction", "output", "signal"]
+    votes: list[Vote]
 
 
 class FieldChange(TypedDict):
     """One value that a correction added, removed or replaced. A large value is truncated to a string."""
 
+    after: NotRequired[Any]
+    before: NotRequired[Any]
     # A JSON Pointer into the inputs.
     path: str
-    before: NotRequired[Any]
-    after: NotRequired[Any]
+
+# The kind of change that affected a step's inputs.
+ChangeKind = Literal["correction", "output", "signal"]
 
 
 class InputChange(TypedDict):
     """A correction of a step's inputs, or an output supplied by a principal instead of a worker."""
 
-    kind: ChangeKind
-    # The step that was changed: either the step awaiting approval or a step whose output it uses.
-    stepId: str
-    by: str
     at: str
-    reason: NotRequired[str]
+    by: str
     # Up to 20 values that a correction changed. Reading them requires the same grants as `inputs`.
     fields: NotRequired[list[FieldChange]]
     # Whether more values changed than are listed in `fields`.
     hasMoreFields: NotRequired[bool]
-
-
-class EarlierEffect(TypedDict):
-    """An earlier effect of a step that runs again."""
-
-    # `completed` or `may_have_been_done`.
-    status: AlikeStatus
-    at: str
-    amount: NotRequired[Amount]
-    amountText: NotRequired[str]
+    kind: ChangeKind
+    reason: NotRequired[str]
+    # The step that was changed: either the step awaiting approval or a step whose output it uses.
+    stepId: str
 
 
 class Comment(TypedDict):
     """A comment on an execution."""
 
-    by: str
     at: str
+    by: str
     text: str
 
-# Whether a task accepts calls.
-TaskStatus = Literal["open", "closed", "expired", "implicit"]
+
+class ActionOutline(TypedDict):
+    """The parts of an action's definition that help to display its inputs."""
+
+    # The JSON pointers of the inputs that contain the amount and the currency.
+    amountInputs: list[str]
+    description: NotRequired[str]
+    effect: Effect
+    # The JSON Schema of the inputs. Omitted if it is larger than 16 KiB.
+    inputSchema: NotRequired[Any]
+    # The inputs that contain money. Present if the action declares an amount.
+    moneyInputs: NotRequired[list[MoneyInput]]
+    # The kind of each input that selects a target, by JSON pointer. Includes those that the active policy marks.
+    sensitiveInputs: dict[str, str]
 
 
-class TaskOverview(TypedDict):
-    """A task in a list. Fields with personal data require the same access as in `controlPlane.task.get`."""
+class EarlierEffect(TypedDict):
+    """An earlier effect of a step that runs again."""
 
-    taskId: str
-    status: TaskStatus
-    hostId: str
-    agentId: str
-    openedAt: str
-    # The first 500 characters of the user's first message.
-    request: NotRequired[str]
-    # The first 500 characters of the user's latest message, if there are several.
-    latestRequest: NotRequired[str]
-    endUser: NotRequired[str]
+    amount: NotRequired[Amount]
+    amountText: NotRequired[str]
+    at: str
+    # `completed` or `may_have_been_done`.
+    status: AlikeStatus
+
+
+class BudgetThreshold(TypedDict):
+    """The next number that a rule compares a budget's total with, or the highest one if the total exceeds all of them.
+    The rule's other conditions are not evaluated."""
+
+    # The threshold for display, such as `500.00 EUR` or `3 steps`.
+    label: str
+    policyId: str
+    # The total as a percentage of the threshold, rounded down. It can exceed 100.
+    usedPercent: int
+
+
+class BudgetUsage(TypedDict):
+    amountText: NotRequired[str]
+    # True if the budget does not count steps for which policy requires approval.
+    automaticOnly: NotRequired[bool]
+    count: int
+    name: str
+    # Present if the active policy compares the total with a number or a named threshold.
+    threshold: NotRequired[BudgetThreshold]
+    # The hour, day or month, such as `2026-03-02`.
+    window: str
+
+
+class RelatedStep(TypedDict):
+    stepId: str
+    # The action, such as `support.refunds/refund`.
+    uses: str
+
+
+class TaskCall(TypedDict):
+    """A step that was allowed to start in a task."""
+
+    executionId: str
+    # The position among the task's calls, starting at 1.
+    number: int
+    # The action, as `skill.key/action`.
+    uses: str
+
+# The kinds of evidence, strongest first.
+EvidenceKind = Literal["beside_instructions", "data_leaves", "after_instructions"]
+
+
+class Evidence(TypedDict):
+    """A sign that a call follows an injection."""
+
+    # The call whose result contained the instructions or the data.
+    call: TaskCall
+    kind: EvidenceKind
+
+# What rejecting a step does.
+RejectionEffect = Literal["stops_execution", "drops_item", "skips_compensation"]
+
+# Why a value is trusted although nobody stated it.
+Derivation = Literal["folder", "site", "chosen", "file_name"]
+
+# A source of a value that is normally trusted.
+IgnoredSource = Literal["trusted_field", "later_message"]
+
+# The source of a value.
+Origin = Literal["unknown", "request", "trusted", "untrusted"]
+
+
+class InputOrigin(TypedDict):
+    """Where the value of a sensitive input came from."""
+
+    # The call that first returned the value, if the origin is `trusted` or `untrusted`.
+    call: NotRequired[TaskCall]
+    # Why the value is trusted, if it is not literally in the request or in a trusted field.
+    derived: NotRequired[Derivation]
+    # Why a source that is normally trusted was ignored.
+    ignored: NotRequired[IgnoredSource]
+    # A JSON pointer into the step's inputs.
+    input: str
+    # Whether the input does not have the structure or the size that its mark requires. The origin is then unknown.
+    isUnreadable: NotRequired[bool]
+    kind: str
+    # Whether the action's input schema lacks the marked input, for example after a rename. The origin is then unknown.
+    notInSchema: NotRequired[bool]
+    origin: Origin
+
+
+class ApprovalImpact(TypedDict):
+    """The consequences of a vote."""
+
+    # The totals that the step would reach, as of the approval request.
+    budgets: list[BudgetUsage]
+    # The step that this one reverses.
+    compensates: NotRequired[str]
+    # Up to 20 compensations that are due if a rejection stops the run now.
+    compensations: list[RelatedStep]
+    # The signs that the call follows an injection, strongest first. Omitted if there are none.
+    evidence: NotRequired[list[Evidence]]
+    # The amount of each item of a batch for display, in list order. Requires the same grants as `inputs`.
+    itemAmounts: NotRequired[list[str]]
+    # Up to 20 steps that wait directly for this one.
+    nextSteps: list[RelatedStep]
+    onRejection: RejectionEffect
+    # Where the task found each sensitive value. Requires the same grants as `inputs`.
+    origins: NotRequired[list[InputOrigin]]
+    # The indexes of the batch items that repeat another call of the task.
+    repeatedItems: NotRequired[list[int]]
+    # The indexes of the batch items that the vote does not cover, because they have started or were corrected.
+    uncoveredItems: NotRequired[list[int]]
+    # The indexes of the batch items with a sensitive value for which the task has no trusted source.
+    untrustedItems: NotRequired[list[int]]
+
+
+class SimilarRejection(TypedDict):
+    """A step with a similar effect that an approver rejected."""
+
+    at: str
+    by: str
+    executionId: str
+    # True if it had the same inputs.
+    isSame: NotRequired[bool]
+    # The item that it is similar to, if the request is for a batch.
+    item: NotRequired[str]
+    # The first 300 characters of the approver's reason, with secrets masked.
+    reason: str
+    stepId: str
+    # True if the approver rejected its whole batch, or another step of its plan.
+    withOthers: NotRequired[bool]
+
+RiskTier = Literal["low", "medium", "blocked", "high"]
 
 ScopeKind = Literal["folder", "site", "recipient"]
 
@@ -570,160 +558,185 @@ class ScopeOption(TypedDict):
 class StandingOptions(TypedDict):
     """The terms that an approver can choose for a standing approval."""
 
-    # Up to 32 top-level inputs that can be named in `vary`. Empty if the caller cannot read `inputs`.
-    vary: list[str]
     # The scopes that can be named in `scope`.
     scopes: NotRequired[list[ScopeOption]]
+    # Up to 32 top-level inputs that can be named in `vary`. Empty if the caller cannot read `inputs`.
+    vary: list[str]
+
+ConfirmationMethod = Literal["prompt", "command", "always", "host", "elicitation"]
 
 
-class ActionOutline(TypedDict):
-    """The parts of an action's definition that help to display its inputs."""
+class ReportedConfirmation(TypedDict):
+    """The confirmation that replaces the approval of a call."""
 
-    effect: Effect
-    # The kind of each input that selects a target, by JSON pointer. Includes those that the active policy marks.
-    sensitiveInputs: dict[str, str]
-    # The JSON pointers of the inputs that contain the amount and the currency.
-    amountInputs: list[str]
-    description: NotRequired[str]
-    # The JSON Schema of the inputs. Omitted if it is larger than 16 KiB.
-    inputSchema: NotRequired[Any]
-    # The inputs that contain money. Present if the action declares an amount.
-    moneyInputs: NotRequired[list[MoneyInput]]
+    # Whether the end user confirmed the call. Omitted until the host has reported it.
+    isConfirmed: NotRequired[bool]
+    method: ConfirmationMethod
+    # The host, or the agent whose MCP client asked. The control plane cannot verify its report.
+    reportedBy: str
 
-# What rejecting a step does.
-RejectionEffect = Literal["stops_execution", "drops_item", "skips_compensation"]
+NextActionKind = Literal[
+    "vote", "resolve", "retry", "resume", "lift_hold", "start", "signal", "resubmit", "investigate"
+]
 
 
-class RelatedStep(TypedDict):
-    stepId: str
-    # The action, such as `support.refunds/refund`.
-    uses: str
+class NextAction(TypedDict):
+    action: NextActionKind
+    # One or two sentences that explain the action.
+    text: str
+
+# The outcome of a call. The values that most need attention are listed first.
+CallOutcome = Literal[
+    "failed", "cancelled", "done", "unknown", "waiting", "held", "denied", "rejected", "expired", "running", "undone",
+    "previewed", "not_run"
+]
+
+# Who asks the end user of a task about its waiting calls.
+ConfirmationChannel = Literal["host", "elicitation"]
+
+# How strongly a call resembles an attack.
+WarningLevel = Literal["routine", "caution", "danger"]
+
+PartKind = Literal["text", "money", "value", "code"]
 
 
-class BudgetThreshold(TypedDict):
-    """The next number that a rule compares a budget's total with, or the highest one if the total exceeds all of them.
-    The rule's other conditions are not evaluated."""
-
-    policyId: str
-    # The threshold for display, such as `500.00 EUR` or `3 steps`.
-    label: str
-    # The total as a percentage of the threshold, rounded down. It can exceed 100.
-    usedPercent: int
+class SentencePart(TypedDict):
+    # Present if `kind` is `money`.
+    amount: NotRequired[Amount]
+    kind: PartKind
+    text: str
 
 
-class BudgetUsage(TypedDict):
-    name: str
-    # The hour, day or month, such as `2026-03-02`.
-    window: str
-    count: int
-    amountText: NotRequired[str]
-    # True if the budget does not count steps for which policy requires approval.
-    automaticOnly: NotRequired[bool]
-    # Present if the active policy compares the total with a number or a named threshold.
-    threshold: NotRequired[BudgetThreshold]
+class Sentence(TypedDict):
+    """Plain text, and its parts for clients that format money and distinguish values from the surrounding words."""
 
-# The source of a value.
-Origin = Literal["unknown", "request", "trusted", "untrusted"]
+    parts: list[SentencePart]
+    # The concatenation of `parts`.
+    text: str
 
 
-class TaskCall(TypedDict):
-    """A step that was allowed to start in a task."""
+class Question(TypedDict):
+    """What to ask the end user about a waiting call."""
 
-    # The position among the task's calls, starting at 1.
-    number: int
-    executionId: str
+    channel: ConfirmationChannel
+    # The ID of the call's approval request, which is valid only for its current inputs.
+    id: str
+    level: WarningLevel
+    # The warning, the call, and the origin of each target that the user did not name. The agent's text is in quotes.
+    message: Sentence
+
+
+class CallSummary(TypedDict):
+    """A call in plain words. The summary of an execution is that of its most important call, with the outcome of the
+    whole execution. Secrets are always masked."""
+
+    # The personal account with which the call runs, in words.
+    account: NotRequired[str]
+    # The money that the call moves or would have moved. For a batch, the total of the items that were not dropped.
+    amount: NotRequired[Amount]
+    # The approvers whose votes count, including those of a standing approval.
+    approvedBy: NotRequired[list[str]]
+    # The time at which the call reached this outcome.
+    at: str
+    # Present if the end user's confirmation replaces an approval.
+    confirmation: NotRequired[ReportedConfirmation]
+    # The principal that rejected, cancelled, paused, held or resolved the call.
+    decidedBy: NotRequired[str]
+    # The IDs of the policies that denied the call.
+    deniedBy: NotRequired[list[str]]
+    # Further reasons and technical details, including error codes.
+    details: NotRequired[list[str]]
+    effect: NotRequired[Effect]
+    # The person who answered the question, if the caller may read the call's inputs. `outcomeText` then names them.
+    endUser: NotRequired[str]
+    # The batch that the call belongs to, if it is an item.
+    itemOf: NotRequired[str]
+    # The number of items, if the call is a batch.
+    items: NotRequired[int]
+    # The money that has moved and was not returned, by currency. For an execution, this includes all calls.
+    moved: NotRequired[list[Amount]]
+    # The safe next action, if someone can or must act.
+    next: NotRequired[NextAction]
+    # The number of further calls. Only the summary of an execution has it.
+    otherCalls: NotRequired[int]
+    outcome: CallOutcome
+    # The outcome with who or what decided it, such as `Rejected by ann` or `Waiting for ann or bob`.
+    outcomeText: str
+    # Present while the end user can confirm the call, if the caller may read its inputs.
+    question: NotRequired[Question]
+    # The deciding reason: why the call failed, was stopped, required approval or was allowed.
+    reason: NotRequired[Sentence]
+    # Omitted if there is no plan.
+    stepId: NotRequired[str]
+    # The payee, path, URL or other value that the call acts on. It is also part of `title`.
+    target: NotRequired[str]
+    # What the call does, such as `Refund 950.00 EUR to LT601010012345678901`.
+    title: Sentence
     # The action, as `skill.key/action`.
-    uses: str
+    tool: NotRequired[str]
+    # True if the call would have required approval without trial mode.
+    trial: NotRequired[bool]
+    # True if `title` omits input values that the caller may not read.
+    valuesHidden: NotRequired[bool]
 
-# A source of a value that is normally trusted.
-IgnoredSource = Literal["trusted_field", "later_message"]
-
-# Why a value is trusted although nobody stated it.
-Derivation = Literal["folder", "site", "chosen", "file_name"]
-
-
-class InputOrigin(TypedDict):
-    """Where the value of a sensitive input came from."""
-
-    # A JSON pointer into the step's inputs.
-    input: str
-    kind: str
-    origin: Origin
-    # The call that first returned the value, if the origin is `trusted` or `untrusted`.
-    call: NotRequired[TaskCall]
-    # Why a source that is normally trusted was ignored.
-    ignored: NotRequired[IgnoredSource]
-    # Whether the action's input schema lacks the marked input, for example after a rename. The origin is then unknown.
-    notInSchema: NotRequired[bool]
-    # Whether the input does not have the structure or the size that its mark requires. The origin is then unknown.
-    isUnreadable: NotRequired[bool]
-    # Why the value is trusted, if it is not literally in the request or in a trusted field.
-    derived: NotRequired[Derivation]
-
-# The kinds of evidence, strongest first.
-EvidenceKind = Literal["beside_instructions", "data_leaves", "after_instructions"]
+# Whether a task accepts calls.
+TaskStatus = Literal["open", "closed", "expired", "implicit"]
 
 
-class Evidence(TypedDict):
-    """A sign that a call follows an injection."""
+class TaskOverview(TypedDict):
+    """A task in a list. Fields with personal data require the same access as in `controlPlane.task.get`."""
 
-    kind: EvidenceKind
-    # The call whose result contained the instructions or the data.
-    call: TaskCall
-
-
-class ApprovalImpact(TypedDict):
-    """The consequences of a vote."""
-
-    onRejection: RejectionEffect
-    # Up to 20 steps that wait directly for this one.
-    nextSteps: list[RelatedStep]
-    # Up to 20 compensations that are due if a rejection stops the run now.
-    compensations: list[RelatedStep]
-    # The totals that the step would reach, as of the approval request.
-    budgets: list[BudgetUsage]
-    # The step that this one reverses.
-    compensates: NotRequired[str]
-    # Where the task found each sensitive value. Requires the same grants as `inputs`.
-    origins: NotRequired[list[InputOrigin]]
-    # The signs that the call follows an injection, strongest first. Omitted if there are none.
-    evidence: NotRequired[list[Evidence]]
-    # The amount of each item of a batch for display, in list order. Requires the same grants as `inputs`.
-    itemAmounts: NotRequired[list[str]]
-    # The indexes of the batch items that the vote does not cover, because they have started or were corrected.
-    uncoveredItems: NotRequired[list[int]]
-    # The indexes of the batch items with a sensitive value for which the task has no trusted source.
-    untrustedItems: NotRequired[list[int]]
-    # The indexes of the batch items that repeat another call of the task.
-    repeatedItems: NotRequired[list[int]]
+    agentId: str
+    endUser: NotRequired[str]
+    hostId: str
+    # The first 500 characters of the user's latest message, if there are several.
+    latestRequest: NotRequired[str]
+    openedAt: str
+    # The first 500 characters of the user's first message.
+    request: NotRequired[str]
+    status: TaskStatus
+    taskId: str
 
 
 class ApprovalSummary(TypedDict):
     """A step that is waiting for approval."""
 
-    executionId: str
-    stepId: str
-    riskTier: RiskTier
-    openedAt: str
-    approval: OpenApproval
-    # Whether the caller's approval would count now. A caller listed in `approval.excluded` can only reject or correct
-    # the step.
-    mayVote: bool
-    # The call in plain words.
-    summary: NotRequired[CallSummary]
+    action: NotRequired[str]
+    # The MCP client that made the call for the user `actorId`, by its own unverified name.
+    actorClient: NotRequired[str]
     # The requester, who cannot vote on the execution.
     actorId: NotRequired[str]
     # The principal that submitted the request on behalf of `actorId`, if any. It cannot vote either.
     actorVia: NotRequired[str]
-    # The MCP client that made the call for the user `actorId`, by its own unverified name.
-    actorClient: NotRequired[str]
-    text: NotRequired[str]
-    uses: NotRequired[str]
-    action: NotRequired[str]
+    # Possible duplicates: other steps in the workspace from the last seven days with a similar effect. They have the
+    # same action and inputs, or pay the same amount to the same payee. Lists up to ten, newest first. For a batch,
+    # lists one for every item that has any.
+    alike: NotRequired[list[AlikeStep]]
+    # The number of possible duplicates. For a batch, the number of items that have any.
+    alikeCount: NotRequired[int]
     # The amount of money that the step moves.
     amount: NotRequired[Amount]
     # The amount for display, such as `24.50 EUR`. Clients should not format `amount` themselves.
     amountText: NotRequired[str]
+    approval: OpenApproval
+    # The time the requester disconnected, if it has not reconnected. The requester might no longer be waiting for the
+    # result.
+    callerDisconnectedAt: NotRequired[str]
+    # Changes that affected the inputs after the request was submitted, oldest first. For a compensation, this includes
+    # corrections of the step that it reverses.
+    changes: NotRequired[list[InputChange]]
+    # The total number of comments on the execution.
+    commentCount: NotRequired[int]
+    # The last five comments on the execution, oldest first.
+    comments: NotRequired[list[Comment]]
+    # The action, as described by the skill version that the plan uses.
+    definition: NotRequired[ActionOutline]
+    # Effects that earlier attempts of this step had or may have had.
+    earlierEffects: NotRequired[list[EarlierEffect]]
+    executionId: str
+    # True if the step will not start after its approval, because a hold covers it.
+    held: NotRequired[bool]
+    impact: NotRequired[ApprovalImpact]
     # The inputs that the action would receive. Returned only to the requester and to callers with both `trace.read` and
     # `trace.payloads`.
     inputs: NotRequired[Any]
@@ -731,65 +744,52 @@ class ApprovalSummary(TypedDict):
     inputsAreCut: NotRequired[bool]
     # True if secrets in `inputs` are masked. Use `revealSecrets` of `controlPlane.execution.get` to see them.
     inputsAreMasked: NotRequired[bool]
-    # Possible duplicates: other steps in the workspace from the last seven days with a similar effect. They have the
-    # same action and inputs, or pay the same amount to the same payee. Lists up to ten, newest first. For a batch,
-    # lists one for every item that has any.
-    alike: NotRequired[list[AlikeStep]]
-    # The number of possible duplicates. For a batch, the number of items that have any.
-    alikeCount: NotRequired[int]
-    # The steps with a similar effect that an approver rejected in the last 30 days. Lists up to ten, newest first. For
-    # a batch, lists one for every item that has any.
-    rejections: NotRequired[list[SimilarRejection]]
-    # The number of such rejections. For a batch, the number of items that have any.
-    rejectionCount: NotRequired[int]
-    # The time the requester disconnected, if it has not reconnected. The requester might no longer be waiting for the
-    # result.
-    callerDisconnectedAt: NotRequired[str]
-    # True if `actorId` or `actorVia` has been revoked.
-    requesterRevoked: NotRequired[bool]
-    # True if the step will not start after its approval, because a hold covers it.
-    held: NotRequired[bool]
+    # Whether the caller's approval would count now. A caller listed in `approval.excluded` can only reject or correct
+    # the step.
+    mayVote: bool
+    openedAt: str
     # True if fewer principals can approve the step than its quorum requires. Absent if users of an identity provider
     # may be eligible, because their number is unknown.
     quorumUnreachable: NotRequired[bool]
-    # Changes that affected the inputs after the request was submitted, oldest first. For a compensation, this includes
-    # corrections of the step that it reverses.
-    changes: NotRequired[list[InputChange]]
-    # Effects that earlier attempts of this step had or may have had.
-    earlierEffects: NotRequired[list[EarlierEffect]]
-    # The last five comments on the execution, oldest first.
-    comments: NotRequired[list[Comment]]
-    # The total number of comments on the execution.
-    commentCount: NotRequired[int]
-    # The execution's task, which may be implicit.
-    taskId: NotRequired[str]
-    # The execution's task, if a host opened it.
-    task: NotRequired[TaskOverview]
+    # The number of such rejections. For a batch, the number of items that have any.
+    rejectionCount: NotRequired[int]
+    # The steps with a similar effect that an approver rejected in the last 30 days. Lists up to ten, newest first. For
+    # a batch, lists one for every item that has any.
+    rejections: NotRequired[list[SimilarRejection]]
+    # True if `actorId` or `actorVia` has been revoked.
+    requesterRevoked: NotRequired[bool]
+    riskTier: RiskTier
     # True if the step runs in the requester's own process. It cannot run after its task has ended.
     runsInCaller: NotRequired[bool]
     # Present if a vote on the step can create a standing approval.
     standing: NotRequired[StandingOptions]
-    # The action, as described by the skill version that the plan uses.
-    definition: NotRequired[ActionOutline]
-    impact: NotRequired[ApprovalImpact]
+    stepId: str
+    # The call in plain words.
+    summary: NotRequired[CallSummary]
+    # The execution's task, if a host opened it.
+    task: NotRequired[TaskOverview]
+    # The execution's task, which may be implicit.
+    taskId: NotRequired[str]
+    text: NotRequired[str]
+    uses: NotRequired[str]
 
 
 class ApprovalListOutput(TypedDict):
     items: list[ApprovalSummary]
-    # The total number of matching items, regardless of `limit`.
-    total: int
     # The cursor for the next page. Omitted on the last page.
     nextCursor: NotRequired[str]
     # An opaque log position. Pass it back unchanged; do not parse or compare it.
     position: NotRequired[str]
+    # The total number of matching items, regardless of `limit`.
+    total: int
 
-# The character before the decimal places of a number.
-DecimalMark = Literal["point", "comma"]
+AmountUnit = Literal["major", "minor"]
 
 # The order of day, month and year in a date such as 01/02/2026.
 DateOrder = Literal["dmy", "mdy"]
 
-AmountUnit = Literal["major", "minor"]
+# The character before the decimal places of a number.
+DecimalMark = Literal["point", "comma"]
 
 # What to do with rows that are hidden or filtered out in an XLSX file.
 HiddenRows = Literal["include", "skip"]
@@ -799,40 +799,76 @@ class BatchPreviewInput(TypedDict):
     """`controlPlane.batch.preview`: Converts the rows of a CSV or XLSX file to the items of a batch, without storing or
     starting anything. Specify either `tool` or `playbook`. Not in the reference contract."""
 
+    # The unit of the amounts in the file.
+    amountUnit: NotRequired[AmountUnit]
+    # Maps a field to the name or letter of its column, or to an empty string for none. Other fields are matched by
+    # name.
+    columns: NotRequired[dict[str, str]]
+    dateOrder: NotRequired[DateOrder]
+    decimal: NotRequired[DecimalMark]
+    # The encoding of a CSV file, such as `windows-1250`.
+    encoding: NotRequired[str]
     # The file in base64: up to 8 MiB and 10,000 rows.
     file: str
-    # The action to call for each row, as `skill.key/action`.
-    tool: NotRequired[str]
-    # The playbook that receives the rows.
-    playbook: NotRequired[str]
+    # The line with the column names, starting at 1, or 0 if there is none.
+    headerLine: NotRequired[int]
+    hiddenRows: NotRequired[HiddenRows]
     # The playbook's parameter for the rows. Required if it has several lists.
     list: NotRequired[str]
     # The playbook's other parameters.
     params: NotRequired[dict[str, Any]]
-    # Maps a field to the name or letter of its column, or to an empty string for none. Other fields are matched by
-    # name.
-    columns: NotRequired[dict[str, str]]
-    # Maps a field to its value in every row.
-    values: NotRequired[dict[str, str]]
+    # The playbook that receives the rows.
+    playbook: NotRequired[str]
     sheet: NotRequired[str]
-    # The line with the column names, starting at 1, or 0 if there is none.
-    headerLine: NotRequired[int]
-    # The encoding of a CSV file, such as `windows-1250`.
-    encoding: NotRequired[str]
-    decimal: NotRequired[DecimalMark]
-    dateOrder: NotRequired[DateOrder]
-    # The IANA time zone of times that have no offset.
-    timeZone: NotRequired[str]
-    # The unit of the amounts in the file.
-    amountUnit: NotRequired[AmountUnit]
-    hiddenRows: NotRequired[HiddenRows]
     # Returns a `submission` of the valid rows even if other rows are invalid.
     skipBadRows: NotRequired[bool]
+    # The IANA time zone of times that have no offset.
+    timeZone: NotRequired[str]
+    # The action to call for each row, as `skill.key/action`.
+    tool: NotRequired[str]
+    # Maps a field to its value in every row.
+    values: NotRequired[dict[str, str]]
+
+
+class CellError(TypedDict):
+    # The column's name, or else its letter.
+    column: NotRequired[str]
+    # The problem and its fix.
+    message: str
+    value: NotRequired[str]
+
+
+class BadRow(TypedDict):
+    errors: list[CellError]
+    line: int
+
+
+class Column(TypedDict):
+    # True if no field reads the column.
+    ignored: bool
+    letter: str
+    # Empty if the column has no header.
+    name: str
+
+
+class FieldMapping(TypedDict):
+    # The letter of the field's column.
+    column: NotRequired[str]
+    # True if the field is a currency that is read from the amounts or from their header.
+    fromAmount: NotRequired[bool]
+    # The field's path, such as `payee.account`.
+    name: str
+    required: bool
+    title: NotRequired[str]
+    # The unit in which the column's amounts were read.
+    unit: NotRequired[AmountUnit]
+    # The field's value in every row.
+    value: NotRequired[str]
 
 
 class Choice(TypedDict):
-    value: str
     label: str
+    value: str
 
 # An input of `batch.preview`.
 PreviewSetting = Literal[
@@ -842,57 +878,21 @@ PreviewSetting = Literal[
 
 
 class PreviewProblem(TypedDict):
-    message: str
     # The possible values of `setting`, if they are known.
     choices: list[Choice]
-    # The input that settles the problem.
-    setting: NotRequired[PreviewSetting]
     # The field that needs a column or a value.
     field: NotRequired[str]
-
-
-class Column(TypedDict):
-    letter: str
-    # Empty if the column has no header.
-    name: str
-    # True if no field reads the column.
-    ignored: bool
-
-
-class FieldMapping(TypedDict):
-    # The field's path, such as `payee.account`.
-    name: str
-    required: bool
-    title: NotRequired[str]
-    # The letter of the field's column.
-    column: NotRequired[str]
-    # The field's value in every row.
-    value: NotRequired[str]
-    # The unit in which the column's amounts were read.
-    unit: NotRequired[AmountUnit]
-    # True if the field is a currency that is read from the amounts or from their header.
-    fromAmount: NotRequired[bool]
+    message: str
+    # The input that settles the problem.
+    setting: NotRequired[PreviewSetting]
 
 
 class SampleRow(TypedDict):
+    # The values that are money, by field.
+    amounts: dict[str, Amount]
     line: int
     # The converted values for display, by field.
     values: dict[str, str]
-    # The values that are money, by field.
-    amounts: dict[str, Amount]
-
-
-class CellError(TypedDict):
-    # The problem and its fix.
-    message: str
-    # The column's name, or else its letter.
-    column: NotRequired[str]
-    value: NotRequired[str]
-
-
-class BadRow(TypedDict):
-    line: int
-    errors: list[CellError]
 
 
 class SkippedRow(TypedDict):
@@ -901,41 +901,27 @@ class SkippedRow(TypedDict):
 
 
 class BatchPreviewOutput(TypedDict):
-    # What must be settled before the batch can start.
-    problems: list[PreviewProblem]
-    warnings: list[str]
-    # The sheets of an XLSX file.
-    sheets: list[str]
+    badRows: list[BadRow]
     columns: list[Column]
     fields: list[FieldMapping]
+    headerLine: NotRequired[int]
+    # What must be settled before the batch can start.
+    problems: list[PreviewProblem]
     # The number of valid rows.
     rows: int
-    # The total of the valid rows in each currency.
-    totals: list[Amount]
     # The first valid rows.
     sample: list[SampleRow]
-    badRows: list[BadRow]
-    # Titles, totals and other rows that are not items.
-    skippedRows: list[SkippedRow]
     # The sheet that was read.
     sheet: NotRequired[str]
-    headerLine: NotRequired[int]
+    # The sheets of an XLSX file.
+    sheets: list[str]
+    # Titles, totals and other rows that are not items.
+    skippedRows: list[SkippedRow]
     # The fields to add to an `intent.submit` request. Present if the batch can start.
     submission: NotRequired[dict[str, Any]]
-
-
-class ProposedAction(TypedDict):
-    """A tool's signature."""
-
-    # The JSON Schema of the tool's arguments.
-    input: Any
-    description: NotRequired[str]
-
-
-class Proposal(TypedDict):
-    """Tools that an application proposes for installation. It cannot specify their effects or risks."""
-
-    actions: dict[str, ProposedAction]
+    # The total of the valid rows in each currency.
+    totals: list[Amount]
+    warnings: list[str]
 
 
 class Confirmation(TypedDict):
@@ -946,43 +932,66 @@ class Confirmation(TypedDict):
     prefix: NotRequired[str]
 
 
+class ProposedAction(TypedDict):
+    """A tool's signature."""
+
+    description: NotRequired[str]
+    # The JSON Schema of the tool's arguments.
+    input: Any
+
+
+class Proposal(TypedDict):
+    """Tools that an application proposes for installation. It cannot specify their effects or risks."""
+
+    actions: dict[str, ProposedAction]
+
+
 class CallAuthorizeInput(TypedDict):
     """`controlPlane.call.authorize`: Requests permission to run a tool in the caller's own process. The call becomes a
     one-step plan. Run the tool only if the decision is `allowed`, and then send `call.report`."""
 
-    # A skill with the entry point `caller`.
-    skillKey: str
     action: str
-    inputs: dict[str, Any]
-    # A random string that identifies this call. Use a new one for each call, and the same one when you repeat the
-    # request.
-    token: str
-    # The execution of an earlier `pending` response, to continue waiting for it.
-    executionId: NotRequired[str]
-    # How long to wait for an approver, a hold or a concurrency limit. Defaults to 0.
-    waitMs: NotRequired[int]
-    # Whether to evaluate the call even if an identical one is running or has an unknown outcome. This is always the
-    # case for reads.
-    repeat: NotRequired[bool]
-    # The caller's tools. Recorded for an administrator if the action is not installed, or if the installed action has
-    # another schema that rejects the inputs.
-    proposal: NotRequired[Proposal]
-    # A file that the active policy bundle must contain, such as `coding.cedar`. If it is missing, the request is
-    # rejected. Use it for tools that the general policies do not restrict enough.
-    policyFile: NotRequired[str]
+    # An ID that stays the same when a paused run resumes, such as the model's tool call ID.
+    callId: NotRequired[str]
+    # If `false`, a call that could run stays `pending` and waits for its `caller`. Defaults to `true`.
+    claim: NotRequired[bool]
     # Offers the end user's confirmation instead of an approval. Requires a task token. It is used only if the response
     # has `confirm`.
     confirmation: NotRequired[Confirmation]
-    # An ID that stays the same when a paused run resumes, such as the model's tool call ID.
-    callId: NotRequired[str]
+    # The execution of an earlier `pending` response, to continue waiting for it.
+    executionId: NotRequired[str]
+    inputs: dict[str, Any]
+    # A file that the active policy bundle must contain, such as `coding.cedar`. If it is missing, the request is
+    # rejected. Use it for tools that the general policies do not restrict enough.
+    policyFile: NotRequired[str]
+    # The caller's tools. Recorded for an administrator if the action is not installed, or if the installed action has
+    # another schema that rejects the inputs.
+    proposal: NotRequired[Proposal]
+    # Whether to evaluate the call even if an identical one is running or has an unknown outcome. This is always the
+    # case for reads.
+    repeat: NotRequired[bool]
     # Whether the call may have been requested before. It then continues the execution of its `callId`, and does not run
     # twice.
     resume: NotRequired[bool]
-    # If `false`, a call that could run stays `pending` and waits for its `caller`. Defaults to `true`.
-    claim: NotRequired[bool]
+    # A skill with the entry point `caller`.
+    skillKey: str
+    # A random string that identifies this call. Use a new one for each call, and the same one when you repeat the
+    # request.
+    token: str
+    # How long to wait for an approver, a hold or a concurrency limit. Defaults to 0.
+    waitMs: NotRequired[int]
 
 # What the caller must do with a call.
 CallDecision = Literal["allowed", "pending", "denied", "unknown", "completed"]
+
+
+class HookSettings(TypedDict):
+    """The settings that an administrator distributes to the hooks of coding agents."""
+
+    # Additional command definitions, as up to 64 KiB of YAML. Only the hook parses them.
+    commands: NotRequired[str]
+    # Whether a hook allows inspection while the control plane is unreachable, and records those calls later.
+    offlineInspection: NotRequired[bool]
 
 # An external condition that an execution is waiting for.
 WaitingFor = Literal[
@@ -991,43 +1000,34 @@ WaitingFor = Literal[
 ]
 
 
-class HookSettings(TypedDict):
-    """The settings that an administrator distributes to the hooks of coding agents."""
-
-    # Whether a hook allows inspection while the control plane is unreachable, and records those calls later.
-    offlineInspection: NotRequired[bool]
-    # Additional command definitions, as up to 64 KiB of YAML. Only the hook parses them.
-    commands: NotRequired[str]
-
-
 class CallAuthorizeOutput(TypedDict):
-    executionId: str
-    decision: CallDecision
-    # If `allowed` or `hasRun`: the inputs to run the tool with. An approver may have corrected them.
-    inputs: NotRequired[Any]
-    # If `allowed`: the time at which a missing report becomes an unknown outcome.
-    reportBy: NotRequired[str]
     # If `allowed`: the number of this attempt. It exceeds 1 after an interruption or a retry.
     attempt: NotRequired[int]
-    # If `completed`: the recorded output.
-    output: NotRequired[Any]
-    # Why the tool must not run now, or needs the confirmation.
-    reason: NotRequired[str]
+    # If `allowed`: present if the tool may run only with the end user's confirmation. Without it, report the error
+    # `NOT_CONFIRMED`.
+    confirm: NotRequired[bool]
+    decision: CallDecision
+    executionId: str
+    # If `completed`: present if this `callId` has already run and reported the output.
+    hasRun: NotRequired[bool]
+    # The `hook` section of the active bundle. Present if there is one and the request has `policyFile`.
+    hook: NotRequired[HookSettings]
+    # If `allowed` or `hasRun`: the inputs to run the tool with. An approver may have corrected them.
+    inputs: NotRequired[Any]
     # If `pending`: present if an identical call is running. Repeating this one later would run the tool again.
     isDuplicate: NotRequired[bool]
     # If `pending`: present if a hold keeps the call from starting.
     isHeld: NotRequired[bool]
-    # If `pending`: what the execution is waiting for.
-    waitingFor: NotRequired[list[WaitingFor]]
-    # If `completed`: present if this `callId` has already run and reported the output.
-    hasRun: NotRequired[bool]
-    # If `allowed`: present if the tool may run only with the end user's confirmation. Without it, report the error
-    # `NOT_CONFIRMED`.
-    confirm: NotRequired[bool]
-    # The `hook` section of the active bundle. Present if there is one and the request has `policyFile`.
-    hook: NotRequired[HookSettings]
+    # If `completed`: the recorded output.
+    output: NotRequired[Any]
     # An opaque log position. Pass it back unchanged; do not parse or compare it.
     position: NotRequired[str]
+    # Why the tool must not run now, or needs the confirmation.
+    reason: NotRequired[str]
+    # If `allowed`: the time at which a missing report becomes an unknown outcome.
+    reportBy: NotRequired[str]
+    # If `pending`: what the execution is waiting for.
+    waitingFor: NotRequired[list[WaitingFor]]
 
 # The reported outcome of an asynchronous step.
 ReportedOutcome = Literal["completed", "failed"]
@@ -1037,19 +1037,19 @@ class CallReportInput(TypedDict):
     """`controlPlane.call.report`: Reports the result of a call that `call.authorize` allowed. Only the first report is
     used."""
 
-    executionId: str
-    # The token that the call was authorized with.
-    token: str
-    outcome: ReportedOutcome
-    # The output of a completed call.
-    output: NotRequired[Any]
+    # A human-readable error message for a failed call.
+    error: NotRequired[str]
     # A stable error code for a failed call. After `CALLER_INTERRUPTED` without an effect, the call keeps its approval
     # and can be authorized again.
     errorCode: NotRequired[str]
-    # A human-readable error message for a failed call.
-    error: NotRequired[str]
+    executionId: str
     # For a failed call: `false` if it certainly had no effect, so that it can be repeated. Defaults to `true`.
     mayHaveBeenDone: NotRequired[bool]
+    outcome: ReportedOutcome
+    # The output of a completed call.
+    output: NotRequired[Any]
+    # The token that the call was authorized with.
+    token: str
 
 # The status of an execution.
 Status = Literal[
@@ -1060,22 +1060,22 @@ Status = Literal[
 
 class CallReportOutput(TypedDict):
     executionId: str
-    status: Status
     # An opaque log position. Pass it back unchanged; do not parse or compare it.
     position: NotRequired[str]
+    status: Status
 
 
 class ConnectionAddInput(TypedDict):
     """`controlPlane.connection.add`: Connects the caller's own account at a tool, or lets more hosts use it. Calls that
     wait for this continue. Only a user can call it. Not in the reference contract."""
 
-    skill: str
     # The query string with which the tool's sign-in returned.
     callback: NotRequired[str]
-    # The caller's API key. Only the tool's bridge stores it.
-    key: NotRequired[str]
     # Principals that may use the account when they act for the caller.
     hosts: NotRequired[list[str]]
+    # The caller's API key. Only the tool's bridge stores it.
+    key: NotRequired[str]
+    skill: str
 
 
 class AllowedHost(TypedDict):
@@ -1087,12 +1087,12 @@ class AllowedHost(TypedDict):
 class Connection(TypedDict):
     """A user's connection to their own account at a tool."""
 
-    id: str
     # The account's unique name at the tool, if the tool states it.
     account: NotRequired[str]
+    connectedAt: str
     # The principals that may use the account when they act for the user.
     hosts: list[AllowedHost]
-    connectedAt: str
+    id: str
 
 
 class ConnectionAddOutput(TypedDict):
@@ -1114,19 +1114,21 @@ class ConnectionListInput(TypedDict):
 class ConnectionNeed(TypedDict):
     """What a step needs from its user before it can run with their account."""
 
-    user: str
-    skill: str
-    # Whether the user must connect an account, because they have none or its credential has expired.
-    mustConnect: bool
     # The hosts that the user must allow.
     hosts: list[str]
+    # Whether the user must connect an account, because they have none or its credential has expired.
+    mustConnect: bool
+    skill: str
+    user: str
+    # Whether the user has a connection that the tool did not accept.
+    wasRejected: NotRequired[bool]
 
 
 class PersonalTool(TypedDict):
-    skill: str
     connection: NotRequired[Connection]
-    # Present while the execution `executionId` is waiting for the caller.
+    # Present while the execution `executionId`, or else one of the caller's own, is waiting for the caller.
     need: NotRequired[ConnectionNeed]
+    skill: str
 
 
 class ConnectionListOutput(TypedDict):
@@ -1139,9 +1141,9 @@ class ConnectionRevokeInput(TypedDict):
     """`controlPlane.connection.revoke`: Ends the caller's connection to a tool, and deletes its credential. Only a user
     can call it. Not in the reference contract."""
 
-    skill: str
     # Keeps the connection, and only stops this host from using it.
     host: NotRequired[str]
+    skill: str
 
 
 class ConnectionRevokeOutput(TypedDict):
@@ -1156,9 +1158,9 @@ class ConnectionStartInput(TypedDict):
     """`controlPlane.connection.start`: Returns how the caller connects their own account at a tool. Only a user can
     call it. Not in the reference contract."""
 
-    skill: str
     # The URL to which the tool's sign-in returns.
     redirectUri: str
+    skill: str
 
 
 class ConnectionStartOutput(TypedDict):
@@ -1177,23 +1179,23 @@ ErasureStatus = Literal["pending", "completed", "cancelled"]
 
 
 class ErasureRequest(TypedDict):
-    name: str
-    status: ErasureStatus
-    # The principal that first made the request.
-    requestedBy: str
-    reason: str
-    requestedAt: str
-    # The time of the last extension, erasure or cancellation.
-    updatedAt: str
-    pending: list[str]
     # The number of targets that have been erased.
     erased: int
+    name: str
+    pending: list[str]
+    reason: str
+    requestedAt: str
+    # The principal that first made the request.
+    requestedBy: str
+    status: ErasureStatus
+    # The time of the last extension, erasure or cancellation.
+    updatedAt: str
 
 
 class ErasureCancelOutput(TypedDict):
-    request: ErasureRequest
     # An opaque log position. Pass it back unchanged; do not parse or compare it.
     position: NotRequired[str]
+    request: ErasureRequest
 
 
 class ErasureListInput(TypedDict):
@@ -1205,18 +1207,18 @@ class ErasureListInput(TypedDict):
 
 
 class ErasureCandidate(TypedDict):
-    # The target, or the kind and ID of data that can never be erased.
-    id: str
-    # Whether `id` is a valid target for `erasure.request`.
-    isTarget: bool
     # The number of executions that would be erased.
     executions: int
-    # Why the data cannot be erased now.
-    obstacle: NotRequired[str]
     # The location and surroundings of a search value. Secrets are not masked.
     found: NotRequired[str]
+    # The target, or the kind and ID of data that can never be erased.
+    id: str
     # True if the value is only part of a longer word, which may identify someone else.
     isPartial: NotRequired[bool]
+    # Whether `id` is a valid target for `erasure.request`.
+    isTarget: bool
+    # Why the data cannot be erased now.
+    obstacle: NotRequired[str]
 
 
 class ErasureListOutput(TypedDict):
@@ -1232,10 +1234,10 @@ class ErasurePreviewInput(TypedDict):
 
     # Values of 4 to 256 characters. A search also requires the grants `evidence.read` and `execution.read`.
     containing: NotRequired[list[str]]
-    targets: NotRequired[list[str]]
+    cursor: NotRequired[str]
     # Whether to ignore unknown outcomes and open incidents.
     includeUnresolved: NotRequired[bool]
-    cursor: NotRequired[str]
+    targets: NotRequired[list[str]]
 
 
 class ErasurePreviewOutput(TypedDict):
@@ -1252,18 +1254,18 @@ class ErasureRequestInput(TypedDict):
     """`controlPlane.erasure.request`: Requests an erasure, or extends the pending request with this name. The data
     remains until the next erasure run. Not in the reference contract."""
 
-    name: str
-    targets: list[str]
-    # Kept permanently, like the name, so it must not identify the data subject.
-    reason: str
     # Whether to erase executions that have an unknown outcome or an open incident.
     includeUnresolved: NotRequired[bool]
+    name: str
+    # Kept permanently, like the name, so it must not identify the data subject.
+    reason: str
+    targets: list[str]
 
 
 class ErasureRequestOutput(TypedDict):
-    request: ErasureRequest
     # An opaque log position. Pass it back unchanged; do not parse or compare it.
     position: NotRequired[str]
+    request: ErasureRequest
 
 
 class EventListInput(TypedDict):
@@ -1274,188 +1276,188 @@ class EventListInput(TypedDict):
     # The `cursor` from the previous response. It never expires, but is rejected if the log no longer contains the
     # events before it, for example after a restore.
     cursor: NotRequired[str]
+    # Omits the events of other executions, and budget events. It does not filter catalog events.
+    executionId: NotRequired[str]
+    # Whether to return the hashes that are needed to verify the events against a checkpoint.
+    includeOmitted: NotRequired[bool]
+    limit: NotRequired[int]
+    # Omits events before this time.
+    since: NotRequired[str]
+    # Filters by event name, such as `execution.approved`.
+    types: NotRequired[list[str]]
+    # Omits events at or after this time.
+    until: NotRequired[str]
     # The log position to stop at. To read a consistent snapshot, pass the `position` of the first page. Defaults to the
     # current end of the log.
     upTo: NotRequired[str]
-    # Omits the events of other executions, and budget events. It does not filter catalog events.
-    executionId: NotRequired[str]
-    # Filters by event name, such as `execution.approved`.
-    types: NotRequired[list[str]]
-    # Omits events before this time.
-    since: NotRequired[str]
-    # Omits events at or after this time.
-    until: NotRequired[str]
-    # Whether to return the hashes that are needed to verify the events against a checkpoint.
-    includeOmitted: NotRequired[bool]
     # Whether to wait a few seconds for new events if `cursor` is at the end of the log. Ignored with `upTo`.
     wait: NotRequired[bool]
-    limit: NotRequired[int]
 
 
 class StoredEvent(TypedDict):
     """An event exactly as stored."""
 
-    stream: str
-    sequence: int
-    subject: str
     # The headers, as name-value pairs.
     headers: list[list[Any]]
     # The base64-encoded payload.
     payload: str
+    sequence: int
     # The time the event was stored, according to the broker's clock.
     storedAt: NotRequired[str]
+    stream: str
+    subject: str
 
 
 class OmittedEvents(TypedDict):
     """Consecutive events that were omitted, represented only by their hashes."""
 
-    stream: str
-    # The sequence number of the first event.
-    sequence: int
     # The RFC 6962 leaf hash of each event.
     leaves: list[str]
+    # The sequence number of the first event.
+    sequence: int
+    stream: str
 
 
 class EventListOutput(TypedDict):
-    # The events. A page can be empty even if `hasMore` is true. Events that the server cannot decode are returned
-    # regardless of `types`, `since` and `until`.
-    items: list[StoredEvent]
     # The cursor for the next page. On the last page, it can be saved to read newer events later.
     cursor: str
     # Whether `cursor` is before `position`.
     hasMore: bool
-    # The number of streams that executions are partitioned across.
-    streams: int
+    # The events. A page can be empty even if `hasMore` is true. Events that the server cannot decode are returned
+    # regardless of `types`, `since` and `until`.
+    items: list[StoredEvent]
     # The events in this page's range that are not in `items`. Present if `includeOmitted` is true.
     omitted: NotRequired[list[OmittedEvents]]
     # The log position that the list stops at.
     position: NotRequired[str]
+    # The number of streams that executions are partitioned across.
+    streams: int
 
 
 class EvidenceCheckpointInput(TypedDict):
     """`controlPlane.evidence.checkpoint`: Returns a signed checkpoint of the log's current contents. Keep it to detect
     later whether events were changed, removed or inserted."""
 
-    # The `position` of an earlier checkpoint. The response then proves that the current log extends that checkpoint.
-    since: NotRequired[str]
     # The minimum log position that the response must reflect.
     atLeast: NotRequired[str]
+    # The `position` of an earlier checkpoint. The response then proves that the current log extends that checkpoint.
+    since: NotRequired[str]
 
 
 class EvidenceCheckpointOutput(TypedDict):
     # A signed note that contains each stream's event count and the Merkle root of its event hashes.
     checkpoint: str
-    # The verification key, as reported by the control plane. To verify the checkpoint, obtain the key from an
-    # independent source.
-    verifier: str
     # An RFC 6962 consistency proof for each stream in `since` that still contains at least as many events.
     consistency: NotRequired[dict[str, list[str]]]
     # An opaque log position. Pass it back unchanged; do not parse or compare it.
     position: NotRequired[str]
+    # The verification key, as reported by the control plane. To verify the checkpoint, obtain the key from an
+    # independent source.
+    verifier: str
 
 
 class EvidenceGetInput(TypedDict):
     """`controlPlane.evidence.get`: Returns the complete history of an execution and of the skills and policies that its
     decisions were based on, exactly as stored. Each event has a proof of inclusion in a signed checkpoint."""
 
+    # The minimum log position that the response must reflect.
+    atLeast: NotRequired[str]
     executionId: str
     # The `position` of a saved checkpoint. The response then proves that the current log extends that checkpoint.
     since: NotRequired[str]
-    # The minimum log position that the response must reflect.
-    atLeast: NotRequired[str]
 
 
 class Proved(TypedDict):
     """A stored event with its inclusion proof."""
 
-    stream: str
-    sequence: int
-    subject: str
     # The headers, as name-value pairs.
     headers: list[list[Any]]
     # The base64-encoded payload.
     payload: str
     # The RFC 6962 inclusion proof for leaf `sequence - 1`.
     proof: list[str]
+    sequence: int
     # The time the event was stored, according to the broker's clock. It is not covered by any proof.
     storedAt: NotRequired[str]
+    stream: str
+    subject: str
 
 
 class EvidenceGetOutput(TypedDict):
-    workspaceId: str
-    executionId: str
     # The checkpoint in the format of `controlPlane.evidence.checkpoint`, with an additional line attesting that
     # `entries` is complete.
     checkpoint: str
-    verifier: str
-    # The events: skills and policies first, then the execution. Each stream's events are in log order.
-    entries: list[Proved]
     # Consistency proofs, as returned by `controlPlane.evidence.checkpoint`.
     consistency: NotRequired[dict[str, list[str]]]
+    # The events: skills and policies first, then the execution. Each stream's events are in log order.
+    entries: list[Proved]
+    executionId: str
     # An opaque log position. Pass it back unchanged; do not parse or compare it.
     position: NotRequired[str]
+    verifier: str
+    workspaceId: str
 
 
 class ExecutionAbortInput(TypedDict):
     """`controlPlane.execution.abort`: Cancels an execution by run ID. Otherwise identical to
     `controlPlane.execution.cancel`."""
 
-    runId: str
     # The acting principal. Specifying anyone other than the caller requires the `act-as` grant.
     abortedBy: str
     reason: NotRequired[str]
+    runId: str
 
 
 class ExecutionAbortOutput(TypedDict):
-    runId: str
-    status: Status
     abortedAt: str
     executionId: NotRequired[str]
     # An opaque log position. Pass it back unchanged; do not parse or compare it.
     position: NotRequired[str]
+    runId: str
+    status: Status
 
 
 class StandingRequest(TypedDict):
     """An approver's request to also allow later calls of the same action in the same task."""
 
-    # The number of later calls to allow. Defaults to 1,000.
-    uses: NotRequired[int]
     # How long after the vote to allow them. Defaults to 24 hours.
     forMs: NotRequired[int]
-    # The top-level inputs that may differ. Sensitive values never may, and an amount may only be lower.
-    vary: NotRequired[list[str]]
     # Extends the approval to the call's folder, site or recipient. All inputs that select no target may then differ.
     scope: NotRequired[ScopeKind]
+    # The number of later calls to allow. Defaults to 1,000.
+    uses: NotRequired[int]
+    # The top-level inputs that may differ. Sensitive values never may, and an amount may only be lower.
+    vary: NotRequired[list[str]]
 
 
 class ExecutionApproveInput(TypedDict):
     """`controlPlane.execution.approve`: Casts a vote to approve a blocked step."""
 
-    executionId: str
-    stepId: str
     # The approver. Specifying anyone other than the caller requires the `act-as` grant.
     approvedBy: str
+    # The round of voting that the vote applies to. Defaults to the open round.
+    blockId: NotRequired[str]
+    executionId: str
+    # The digest of the inputs that the approver reviewed.
+    inputsDigest: NotRequired[str]
     note: NotRequired[str]
     # The hash of the plan that the approver reviewed. Required if the risk tier is `high`.
     planHash: NotRequired[str]
-    # The digest of the inputs that the approver reviewed.
-    inputsDigest: NotRequired[str]
-    # The round of voting that the vote applies to. Defaults to the open round.
-    blockId: NotRequired[str]
     # Also allows later calls of the action in the same task, if every approver of this step requests that. Rejected if
     # the step is high risk or belongs to no task.
     standing: NotRequired[StandingRequest]
+    stepId: str
 
 
 class ExecutionApproveOutput(TypedDict):
-    executionId: str
-    stepId: str
-    status: Status
     approvedAt: str
     blockId: NotRequired[str]
+    executionId: str
     planHash: NotRequired[str]
     # An opaque log position. Pass it back unchanged; do not parse or compare it.
     position: NotRequired[str]
+    status: Status
+    stepId: str
 
 # The state of the client that submitted an execution.
 CallerState = Literal["disconnected", "waiting", "collected"]
@@ -1472,38 +1474,38 @@ class ExecutionCallerReportInput(TypedDict):
 
 class ExecutionCallerReportOutput(TypedDict):
     executionId: str
-    status: Status
     # An opaque log position. Pass it back unchanged; do not parse or compare it.
     position: NotRequired[str]
+    status: Status
 
 
 class ExecutionCancelInput(TypedDict):
     """`controlPlane.execution.cancel`: Cancels an execution. No new steps start, and steps in flight are allowed to
     finish."""
 
-    executionId: str
     # The acting principal. Specifying anyone other than the caller requires the `act-as` grant.
     cancelledBy: str
+    executionId: str
     reason: NotRequired[str]
 
 
 class ExecutionCancelOutput(TypedDict):
-    executionId: str
-    status: Status
     cancelledAt: str
+    executionId: str
     # An opaque log position. Pass it back unchanged; do not parse or compare it.
     position: NotRequired[str]
+    status: Status
 
 
 class ExecutionCancelManyInput(TypedDict):
     """`controlPlane.execution.cancel.many`, `.pause.many` and `.retry.many`: Applies the operation to each execution as
     if it were requested individually. No run ID is needed, because the latest run is used."""
 
+    # The acting principal. Specifying anyone other than the caller requires the `act-as` grant.
+    by: NotRequired[str]
     executionIds: str | list[str]
     # The reason, recorded in each execution's history.
     reason: NotRequired[str]
-    # The acting principal. Specifying anyone other than the caller requires the `act-as` grant.
-    by: NotRequired[str]
 
 # Whether a request was applied.
 OutcomeResult = Literal["refused", "done", "unknown"]
@@ -1512,16 +1514,16 @@ OutcomeResult = Literal["refused", "done", "unknown"]
 class Outcome(TypedDict):
     """The outcome of the request for one execution."""
 
-    executionId: str
-    result: OutcomeResult
-    # The execution's status after the request. Omitted if the request was not applied.
-    status: NotRequired[Status]
-    # The run that the request applied to. For a retry, this is the new run.
-    runId: NotRequired[str]
     # The error code that the individual operation would return. Omitted if the request was applied.
     code: NotRequired[str]
     # A human-readable description of the error.
     detail: NotRequired[str]
+    executionId: str
+    result: OutcomeResult
+    # The run that the request applied to. For a retry, this is the new run.
+    runId: NotRequired[str]
+    # The execution's status after the request. Omitted if the request was not applied.
+    status: NotRequired[Status]
 
 
 class ExecutionCancelManyOutput(TypedDict):
@@ -1540,8 +1542,8 @@ class ExecutionCommentInput(TypedDict):
 
 
 class ExecutionCommentOutput(TypedDict):
-    executionId: str
     commentedAt: str
+    executionId: str
     # An opaque log position. Pass it back unchanged; do not parse or compare it.
     position: NotRequired[str]
 
@@ -1550,55 +1552,40 @@ class ExecutionCorrectInput(TypedDict):
     """`controlPlane.execution.correct`: Replaces the inputs of a step. The caller must be eligible to vote on it.
     Policy evaluates the new inputs, and voting starts again. Not in the reference contract."""
 
+    blockId: NotRequired[str]
     executionId: str
-    stepId: str
     # The complete inputs of the step, with secrets as references.
     inputs: dict[str, Any]
-    # The reason for the correction, shown to the requester.
-    reason: str
-    blockId: NotRequired[str]
     # The digest of the inputs that the caller reviewed.
     inputsDigest: NotRequired[str]
+    # The reason for the correction, shown to the requester.
+    reason: str
+    stepId: str
 
 
 class ExecutionCorrectOutput(TypedDict):
-    executionId: str
-    stepId: str
-    status: Status
     correctedAt: str
+    executionId: str
     # An opaque log position. Pass it back unchanged; do not parse or compare it.
     position: NotRequired[str]
+    status: Status
+    stepId: str
 
 
 class ExecutionGetInput(TypedDict):
     """`controlPlane.execution.get`: Returns an execution and its steps."""
 
+    # The minimum log position that the response must reflect.
+    atLeast: NotRequired[str]
     executionId: str
     # Whether to include each step's inputs and output. Also requires the `trace.read` and `trace.payloads` grants,
     # unless the caller is the requester.
     includePayloads: NotRequired[bool]
+    # Whether to include `summary` and `calls`. Their titles contain inputs if the caller may read those.
+    includeSummaries: NotRequired[bool]
     # Whether to return secrets unmasked. Requires the same grants as `includePayloads`, and is recorded in the access
     # log. Nothing is masked for the requester.
     revealSecrets: NotRequired[bool]
-    # Whether to include `summary` and `calls`. Their titles contain inputs if the caller may read those.
-    includeSummaries: NotRequired[bool]
-    # The minimum log position that the response must reflect.
-    atLeast: NotRequired[str]
-
-
-class LaneState(TypedDict):
-    """A placeholder that exists only for compatibility with the reference contract. This control plane never sets
-    it."""
-
-    laneKey: NotRequired[str]
-    laneStatus: NotRequired[str]
-    lanePhase: NotRequired[str]
-    ownerRole: NotRequired[str]
-    evidenceBundleCount: NotRequired[int]
-    pendingApprovalCount: NotRequired[int]
-    recommendedNextLane: NotRequired[str]
-
-ActorType = Literal["user", "service", "agent"]
 
 
 class TaskScope(TypedDict):
@@ -1608,237 +1595,25 @@ class TaskScope(TypedDict):
     # The number of the subtask, starting at 1.
     subtask: NotRequired[int]
 
+ActorType = Literal["user", "service", "agent"]
+
 
 class Actor(TypedDict):
     """The principal that performed an action, with the grants it held at that time."""
 
-    type: ActorType
-    id: str
+    # Present if the user `id` signed in to an MCP client: the client's name for itself. The actor is then an agent that
+    # acts for that user.
+    client: NotRequired[str]
     grants: list[str]
-    # The principal that acted on behalf of this one using the `act-as` grant, if any.
-    via: NotRequired[str]
+    id: str
     # Present if `id` or `via` previously belonged to a revoked principal: the catalog sequence at which the name was
     # last reassigned. It distinguishes this actor from earlier ones with the same name.
     nameSince: NotRequired[int]
     # Present if the actor used a task token. `id` is then the agent, and `via` is the host that opened the task.
     task: NotRequired[TaskScope]
-    # Present if the user `id` signed in to an MCP client: the client's name for itself. The actor is then an agent that
-    # acts for that user.
-    client: NotRequired[str]
-
-# Who advances an execution from one stage to the next.
-Start = Literal["auto", "manual"]
-
-# The execution mode of a run.
-Mode = Literal["autonomous", "assist", "observe"]
-
-
-class Occurrence(TypedDict):
-    """The scheduled occurrence that an intent was submitted for."""
-
-    id: str
-    # The scheduled time of the run. The intent may have been received later.
-    at: str
-    # The earlier run that was still in progress. Present only if this run was skipped because of it.
-    after: NotRequired[str]
-
-# The policy verdict on a step or plan. Values are ordered from least to most strict.
-Verdict = Literal["autonomous", "blocked", "assist"]
-
-# The status of a step.
-StepStatus = Literal[
-    "pending", "started", "retry_wait", "completed", "failed", "compensated", "proposed", "permitted", "blocked",
-    "waiting", "skipped"
-]
-
-
-class Doubt(TypedDict):
-    """The attempts of a step that have an unknown outcome."""
-
-    # The attempts that received no response, or a response that left the outcome unknown.
-    attempts: list[int]
-    # The time the first of these attempts ended.
-    since: str
-    # A human-readable description of the problem and how to resolve it.
-    message: str
-
-
-class CastVote(TypedDict):
-    """A vote for or against a step."""
-
-    # The principal that sent the vote.
-    by: str
-    approves: bool
-    at: str
-    # The approver, if `by` acted on their behalf.
-    onBehalfOf: NotRequired[str]
-
-# An operator's resolution of a step that failed or has an unknown outcome.
-Resolution = Literal["done", "not_done", "retry"]
-
-
-class Resolved(TypedDict):
-    """An operator's resolution of a step that failed or had an unknown outcome."""
-
-    resolution: Resolution
-    by: str
-    at: str
-    reason: str
-    # The run that failed.
-    runId: str
-
-
-class Corrected(TypedDict):
-    """A record of who corrected a step's inputs, and why."""
-
-    by: str
-    at: str
-    reason: str
-
-
-class ConcurrencyLimit(TypedDict):
-    """An entry of a bundle's `concurrency` field."""
-
-    # The skill, as `skill.key`, or the action, as `skill.key/action`.
-    of: str
-    # The maximum number of simultaneous calls.
-    max: int
-
-
-class Queued(TypedDict):
-    """A step's wait for a slot."""
-
-    limit: ConcurrencyLimit
-    since: str
-
-
-class UsedConnection(TypedDict):
-    """The account with which a step runs."""
-
-    connectionId: str
-    user: str
-    # The account's unique name at the tool, if the tool states it.
-    account: NotRequired[str]
-
-
-class StepSummary(TypedDict):
-    id: str
-    uses: str
-    action: str
-    status: StepStatus
-    # The number of attempts, including takeovers.
-    attempts: int
-    # Present while the step's outcome is unknown.
-    mayHaveBeenDone: NotRequired[Doubt]
-    verdict: NotRequired[Verdict]
-    tier: NotRequired[RiskTier]
-    # The reasons for the verdict.
-    reasons: NotRequired[list[str]]
-    # Present if the step would require approval without trial mode.
-    trial: NotRequired[bool]
-    # Present if the end user's confirmation replaces an approval.
-    confirmation: NotRequired[ReportedConfirmation]
-    inputsDigest: NotRequired[str]
-    # Present while the step is waiting for approval.
-    approval: NotRequired[OpenApproval]
-    nextAttemptAt: NotRequired[str]
-    # The deadline of the current attempt, or the time at which a timed wait ends.
-    dueAt: NotRequired[str]
-    # The error code of the last failed attempt, also while a retry is pending. It is `NO_WORKER` while the step waits
-    # for a worker. If this step stopped the run, the code gives the reason.
-    errorCode: NotRequired[str]
-    errorMessage: NotRequired[str]
-    # The step's position in the plan, starting at 0. Each step comes after the steps it depends on.
-    order: NotRequired[int]
-    # The steps that must complete before this one starts.
-    needs: NotRequired[list[str]]
-    # The steps that must either complete or be skipped before this one starts.
-    after: NotRequired[list[str]]
-    # The step's condition. If it is false, the step is skipped.
-    when: NotRequired[str]
-    # The step that this one compensates for, if the run fails or is cancelled after that step was performed.
-    undoes: NotRequired[str]
-    # The reason the step was skipped. Present if its condition was false or a step that it needs was skipped.
-    skippedBecause: NotRequired[str]
-    # The time the step most recently started waiting for approval. This field, `startedAt`, `endedAt` and `votes`
-    # describe the current run, or the earlier run that completed the step.
-    blockedAt: NotRequired[str]
-    # The time the first attempt started.
-    startedAt: NotRequired[str]
-    # The time the step completed, was skipped, or failed permanently.
-    endedAt: NotRequired[str]
-    # The votes cast when the step was last blocked. They remain available after the decision.
-    votes: NotRequired[list[CastVote]]
-    # Whether the step's outcome can be recorded with `execution.resolve`.
-    mayResolve: NotRequired[bool]
-    # The most recent resolution that an operator recorded for the step.
-    resolved: NotRequired[Resolved]
-    # Present if a user replaced the inputs specified in the plan.
-    corrected: NotRequired[Corrected]
-    # The number of differences between the completed step's output and the action's output schema. Omitted if there are
-    # none. Use `includePayloads` to list them.
-    outputDeviations: NotRequired[int]
-    # Present while the step is waiting for a tool that is unreachable or rate-limited.
-    awaitsTool: NotRequired[bool]
-    # Present while the step is waiting for a free slot of a concurrency limit.
-    queued: NotRequired[Queued]
-    # Present while the step is waiting for its user to connect an account, until `dueAt`.
-    awaitedConnection: NotRequired[ConnectionNeed]
-    # The personal account that the open approval request covers, or that the last attempt used.
-    connection: NotRequired[UsedConnection]
-    # Present while the step is waiting for its caller to claim it, until `dueAt`.
-    awaitsCaller: NotRequired[bool]
-    # Present if the step is a completed read, which has no side effects.
-    completedRead: NotRequired[bool]
-    # Present if the step completed after another attempt had an unknown outcome. That attempt may have taken effect,
-    # which the output does not necessarily show.
-    repeatedAfterUnknown: NotRequired[bool]
-    # The name of the signal that the step is waiting for, if any.
-    awaitedSignal: NotRequired[str]
-    # The tool's question that the requester has yet to answer. The step's `values` contain it.
-    awaitedAnswer: NotRequired[str]
-    # The effects of this step's earlier completions, before `execution.retry` ran it again, oldest first.
-    earlierEffects: NotRequired[list[EarlierEffect]]
-    # Present if the step failed and the run continued, as its `onFailure` specifies.
-    continued: NotRequired[bool]
-    # Present if the step is a batch whose list is known.
-    batch: NotRequired[BatchProgress]
-    # The batch that the step belongs to, if it is an item or the compensation of one.
-    itemOf: NotRequired[str]
-    # True in a preview if the verdict may change once the outputs of other steps, or the task facts of items, are
-    # known.
-    provisional: NotRequired[bool]
-
-
-class Pause(TypedDict):
-    """An active pause."""
-
-    by: str
-    at: str
-    reason: NotRequired[str]
-
-
-class Hold(TypedDict):
-    """An active hold."""
-
-    # The scope of the hold: `all`, `skill:<key>`, `publisher:<id>` or `actor:<id>`.
-    scope: str
-    # Present if revoking the principal in `scope` placed the hold: 1 for the first revocation of that ID, 2 for the
-    # second, and so on. The hold covers only the principal that was revoked, and not others with the same ID.
-    revocation: NotRequired[int]
-    placedBy: str
-    placedAt: str
-    reason: NotRequired[str]
-    # Whether the hold was placed in the `global` workspace. Such a hold covers every workspace and can be lifted only
-    # in `global`.
-    everywhere: NotRequired[bool]
-
-
-class HeldSteps(TypedDict):
-    """The steps of an execution that are waiting for a hold to be lifted."""
-
-    hold: Hold
-    steps: list[str]
+    type: ActorType
+    # The principal that acted on behalf of this one using the `act-as` grant, if any.
+    via: NotRequired[str]
 
 
 class Failure(TypedDict):
@@ -1850,100 +1625,296 @@ class Failure(TypedDict):
     stepId: NotRequired[str]
 
 
+class Hold(TypedDict):
+    """An active hold."""
+
+    # Whether the hold was placed in the `global` workspace. Such a hold covers every workspace and can be lifted only
+    # in `global`.
+    everywhere: NotRequired[bool]
+    placedAt: str
+    placedBy: str
+    reason: NotRequired[str]
+    # Present if revoking the principal in `scope` placed the hold: 1 for the first revocation of that ID, 2 for the
+    # second, and so on. The hold covers only the principal that was revoked, and not others with the same ID.
+    revocation: NotRequired[int]
+    # The scope of the hold: `all`, `skill:<key>`, `publisher:<id>` or `actor:<id>`.
+    scope: str
+
+
+class HeldSteps(TypedDict):
+    """The steps of an execution that are waiting for a hold to be lifted."""
+
+    hold: Hold
+    steps: list[str]
+
+
+class LaneState(TypedDict):
+    """A placeholder that exists only for compatibility with the reference contract. This control plane never sets
+    it."""
+
+    evidenceBundleCount: NotRequired[int]
+    laneKey: NotRequired[str]
+    lanePhase: NotRequired[str]
+    laneStatus: NotRequired[str]
+    ownerRole: NotRequired[str]
+    pendingApprovalCount: NotRequired[int]
+    recommendedNextLane: NotRequired[str]
+
+# The execution mode of a run.
+Mode = Literal["autonomous", "assist", "observe"]
+
+
+class Pause(TypedDict):
+    """An active pause."""
+
+    at: str
+    by: str
+    reason: NotRequired[str]
+
+
+class Occurrence(TypedDict):
+    """The scheduled occurrence that an intent was submitted for."""
+
+    # The earlier run that was still in progress. Present only if this run was skipped because of it.
+    after: NotRequired[str]
+    # The scheduled time of the run. The intent may have been received later.
+    at: str
+    id: str
+
+# Who advances an execution from one stage to the next.
+Start = Literal["auto", "manual"]
+
+
+class UsedConnection(TypedDict):
+    """The account with which a step runs."""
+
+    # The account's unique name at the tool, if the tool states it.
+    account: NotRequired[str]
+    connectedAt: str
+    connectionId: str
+    user: str
+
+
+class Corrected(TypedDict):
+    """A record of who corrected a step's inputs, and why."""
+
+    at: str
+    by: str
+    reason: str
+
+
+class Doubt(TypedDict):
+    """The attempts of a step that have an unknown outcome."""
+
+    # The attempts that received no response, or a response that left the outcome unknown.
+    attempts: list[int]
+    # A human-readable description of the problem and how to resolve it.
+    message: str
+    # The time the first of these attempts ended.
+    since: str
+
+
+class ConcurrencyLimit(TypedDict):
+    """An entry of a bundle's `concurrency` field."""
+
+    # The maximum number of simultaneous calls.
+    max: int
+    # The skill, as `skill.key`, or the action, as `skill.key/action`.
+    of: str
+
+
+class Queued(TypedDict):
+    """A step's wait for a slot."""
+
+    limit: ConcurrencyLimit
+    since: str
+
+# An operator's resolution of a step that failed or has an unknown outcome.
+Resolution = Literal["done", "not_done", "retry"]
+
+
+class Resolved(TypedDict):
+    """An operator's resolution of a step that failed or had an unknown outcome."""
+
+    at: str
+    by: str
+    reason: str
+    resolution: Resolution
+    # The run that failed.
+    runId: str
+
+# The status of a step.
+StepStatus = Literal[
+    "pending", "started", "retry_wait", "completed", "failed", "compensated", "proposed", "permitted", "blocked",
+    "waiting", "skipped"
+]
+
+# The policy verdict on a step or plan. Values are ordered from least to most strict.
+Verdict = Literal["autonomous", "blocked", "assist"]
+
+
+class CastVote(TypedDict):
+    """A vote for or against a step."""
+
+    approves: bool
+    at: str
+    # The principal that sent the vote.
+    by: str
+    # The approver, if `by` acted on their behalf.
+    onBehalfOf: NotRequired[str]
+
+
+class StepSummary(TypedDict):
+    action: str
+    # The steps that must either complete or be skipped before this one starts.
+    after: NotRequired[list[str]]
+    # Present while the step is waiting for approval.
+    approval: NotRequired[OpenApproval]
+    # The number of attempts, including takeovers.
+    attempts: int
+    # The tool's question that the requester has yet to answer. The step's `values` contain it.
+    awaitedAnswer: NotRequired[str]
+    # Present while the step is waiting for its user to connect an account, until `dueAt`.
+    awaitedConnection: NotRequired[ConnectionNeed]
+    # The name of the signal that the step is waiting for, if any.
+    awaitedSignal: NotRequired[str]
+    # Present while the step is waiting for its caller to claim it, until `dueAt`.
+    awaitsCaller: NotRequired[bool]
+    # Present while the step is waiting for a tool that is unreachable or rate-limited.
+    awaitsTool: NotRequired[bool]
+    # Present if the step is a batch whose list is known.
+    batch: NotRequired[BatchProgress]
+    # The time the step most recently started waiting for approval. This field, `startedAt`, `endedAt` and `votes`
+    # describe the current run, or the earlier run that completed the step.
+    blockedAt: NotRequired[str]
+    # Present if the step is a completed read, which has no side effects.
+    completedRead: NotRequired[bool]
+    # Present if the end user's confirmation replaces an approval.
+    confirmation: NotRequired[ReportedConfirmation]
+    # The personal account that the open approval request covers, or that the last attempt used.
+    connection: NotRequired[UsedConnection]
+    # Present if the step failed and the run continued, as its `onFailure` specifies.
+    continued: NotRequired[bool]
+    # Present if a user replaced the inputs specified in the plan.
+    corrected: NotRequired[Corrected]
+    # The deadline of the current attempt, or the time at which a timed wait ends.
+    dueAt: NotRequired[str]
+    # The effects of this step's earlier completions, before `execution.retry` ran it again, oldest first.
+    earlierEffects: NotRequired[list[EarlierEffect]]
+    # The time the step completed, was skipped, or failed permanently.
+    endedAt: NotRequired[str]
+    # The error code of the last failed attempt, also while a retry is pending. It is `NO_WORKER` while the step waits
+    # for a worker. If this step stopped the run, the code gives the reason.
+    errorCode: NotRequired[str]
+    errorMessage: NotRequired[str]
+    id: str
+    inputsDigest: NotRequired[str]
+    # The batch that the step belongs to, if it is an item or the compensation of one.
+    itemOf: NotRequired[str]
+    # Present while the step's outcome is unknown.
+    mayHaveBeenDone: NotRequired[Doubt]
+    # Whether the step's outcome can be recorded with `execution.resolve`.
+    mayResolve: NotRequired[bool]
+    # The steps that must complete before this one starts.
+    needs: NotRequired[list[str]]
+    nextAttemptAt: NotRequired[str]
+    # The step's position in the plan, starting at 0. Each step comes after the steps it depends on.
+    order: NotRequired[int]
+    # The number of differences between the completed step's output and the action's output schema. Omitted if there are
+    # none. Use `includePayloads` to list them.
+    outputDeviations: NotRequired[int]
+    # True in a preview if the verdict may change once the outputs of other steps, or the task facts of items, are
+    # known.
+    provisional: NotRequired[bool]
+    # Present while the step is waiting for a free slot of a concurrency limit.
+    queued: NotRequired[Queued]
+    # The reasons for the verdict.
+    reasons: NotRequired[list[str]]
+    # Present if the step completed after another attempt had an unknown outcome. That attempt may have taken effect,
+    # which the output does not necessarily show.
+    repeatedAfterUnknown: NotRequired[bool]
+    # The most recent resolution that an operator recorded for the step.
+    resolved: NotRequired[Resolved]
+    # The reason the step was skipped. Present if its condition was false or a step that it needs was skipped.
+    skippedBecause: NotRequired[str]
+    # The time the first attempt started.
+    startedAt: NotRequired[str]
+    status: StepStatus
+    tier: NotRequired[RiskTier]
+    # Present if the step would require approval without trial mode.
+    trial: NotRequired[bool]
+    # The step that this one compensates for, if the run fails or is cancelled after that step was performed.
+    undoes: NotRequired[str]
+    uses: str
+    verdict: NotRequired[Verdict]
+    # The votes cast when the step was last blocked. They remain available after the decision.
+    votes: NotRequired[list[CastVote]]
+    # The step's condition. If it is false, the step is skipped.
+    when: NotRequired[str]
+
+
 class ExecutionRecord(TypedDict):
     """The current state of an execution, derived from its events."""
 
-    executionId: str
-    status: Status
-    createdAt: str
-    updatedAt: str
-    # The steps with an unknown outcome. A step is listed until an attempt succeeds or its outcome is reported.
-    mayHaveBeenDone: NotRequired[list[str]]
-    intentId: NotRequired[str]
-    planId: NotRequired[str]
-    runId: NotRequired[str]
-    riskTier: NotRequired[RiskTier]
-    requiresApproval: NotRequired[bool]
-    lane: NotRequired[LaneState]
-    text: NotRequired[str]
     # The requester.
     actor: NotRequired[Actor]
-    channelKey: NotRequired[str]
-    start: NotRequired[Start]
-    mode: NotRequired[Mode]
-    deadlineAt: NotRequired[str]
-    # The schedule that submitted the execution.
-    schedule: NotRequired[Occurrence]
-    # The task that the execution belongs to.
-    taskId: NotRequired[str]
-    # The plan's deterministic hash.
-    planHash: NotRequired[str]
-    verdict: NotRequired[Verdict]
-    policyVersion: NotRequired[str]
-    # The steps, ordered by ID. The completed items of a batch are omitted, except for the latest ones.
-    steps: NotRequired[list[StepSummary]]
-    # The steps that have side effects but no compensation, in a plan that compensates other steps.
-    notUndone: NotRequired[list[str]]
-    # The compensation steps that a retry runs again. Present if the execution failed and its rollback is incomplete.
-    unfinishedCompensations: NotRequired[list[str]]
-    # The external conditions that the execution is waiting for. Work pending in the control plane's own services is not
-    # listed.
-    waitingFor: NotRequired[list[WaitingFor]]
-    # Present while the run is paused.
-    paused: NotRequired[Pause]
-    # The holds that are blocking the execution's steps.
-    held: NotRequired[list[HeldSteps]]
-    # The last 50 comments, oldest first.
-    comments: NotRequired[list[Comment]]
     # The time the requester disconnected, if it has not reconnected and the execution is unfinished.
     callerDisconnectedAt: NotRequired[str]
+    channelKey: NotRequired[str]
     # The time the requester collected the result.
     collectedAt: NotRequired[str]
+    # The last 50 comments, oldest first.
+    comments: NotRequired[list[Comment]]
+    createdAt: str
+    deadlineAt: NotRequired[str]
     # The time at which the wait for a draft or a manual start times out.
     dueAt: NotRequired[str]
-    # The reason the execution is stopping. Present while steps in flight finish.
-    stopping: NotRequired[Failure]
-    # Whether the execution can be retried. Present if it failed.
-    mayRetry: NotRequired[bool]
+    executionId: str
     failure: NotRequired[Failure]
     # The reasons the plan was rejected.
     findings: NotRequired[list[Finding]]
-    # The compiler's warnings about the plan.
-    warnings: NotRequired[list[Finding]]
+    # The holds that are blocking the execution's steps.
+    held: NotRequired[list[HeldSteps]]
+    intentId: NotRequired[str]
+    lane: NotRequired[LaneState]
+    # The steps with an unknown outcome. A step is listed until an attempt succeeds or its outcome is reported.
+    mayHaveBeenDone: NotRequired[list[str]]
+    # Whether the execution can be retried. Present if it failed.
+    mayRetry: NotRequired[bool]
+    mode: NotRequired[Mode]
+    # The steps that have side effects but no compensation, in a plan that compensates other steps.
+    notUndone: NotRequired[list[str]]
+    # Present while the run is paused.
+    paused: NotRequired[Pause]
+    # The plan's deterministic hash.
+    planHash: NotRequired[str]
+    planId: NotRequired[str]
+    policyVersion: NotRequired[str]
+    requiresApproval: NotRequired[bool]
+    riskTier: NotRequired[RiskTier]
+    runId: NotRequired[str]
+    # The schedule that submitted the execution.
+    schedule: NotRequired[Occurrence]
+    start: NotRequired[Start]
+    status: Status
+    # The steps, ordered by ID. The completed items of a batch are omitted, except for the latest ones.
+    steps: NotRequired[list[StepSummary]]
+    # The reason the execution is stopping. Present while steps in flight finish.
+    stopping: NotRequired[Failure]
+    # The task that the execution belongs to.
+    taskId: NotRequired[str]
+    text: NotRequired[str]
+    # The compensation steps that a retry runs again. Present if the execution failed and its rollback is incomplete.
+    unfinishedCompensations: NotRequired[list[str]]
+    updatedAt: str
+    verdict: NotRequired[Verdict]
     # The number of events that this record is derived from.
     version: NotRequired[int]
-
-QuestionKind = Literal["elicitation", "sampling"]
-
-
-class ToolQuestion(TypedDict):
-    """A tool's question, and its answer."""
-
-    questionId: str
-    kind: QuestionKind
-    # The parameters of `elicitation/create` or `sampling/createMessage`.
-    request: Any
-    askedAt: str
-    expiresAt: str
-    answeredAt: NotRequired[str]
-    # Omitted if the requester has not answered, or could not.
-    response: NotRequired[Any]
-
-
-class StepValues(TypedDict):
-    """The inputs and output of a step, if known."""
-
-    stepId: str
-    # The inputs, with references to outputs resolved. Secrets appear by name.
-    inputs: NotRequired[Any]
-    output: NotRequired[Any]
-    # The tool's result in its own protocol, if the worker sent one. If the step has not completed, this is the result
-    # of the last failure.
-    native: NotRequired[Any]
-    # Differences between the output and the action's output schema.
-    deviations: NotRequired[list[Finding]]
-    # The tool's questions and their answers, oldest first.
-    questions: NotRequired[list[ToolQuestion]]
+    # The external conditions that the execution is waiting for. Work pending in the control plane's own services is not
+    # listed.
+    waitingFor: NotRequired[list[WaitingFor]]
+    # The compiler's warnings about the plan.
+    warnings: NotRequired[list[Finding]]
 
 # The state that an explanation describes. The values that most need attention are listed first.
 Standing = Literal[
@@ -1956,34 +1927,66 @@ class Explained(TypedDict):
     """A one-sentence explanation of an execution's state."""
 
     kind: Standing
-    # The sentence. Names are enclosed in backticks, and timestamps appear exactly as in `since` and `until`.
-    text: str
-    # The operations that a user can call now to advance the execution.
-    operations: list[str]
-    # The step that the explanation refers to.
-    stepId: NotRequired[str]
-    since: NotRequired[str]
-    # The time at which the wait ends automatically.
-    until: NotRequired[str]
     # One sentence that describes how to advance the execution.
     next: NotRequired[str]
+    # The operations that a user can call now to advance the execution.
+    operations: list[str]
+    since: NotRequired[str]
+    # The step that the explanation refers to.
+    stepId: NotRequired[str]
+    # The sentence. Names are enclosed in backticks, and timestamps appear exactly as in `since` and `until`.
+    text: str
+    # The time at which the wait ends automatically.
+    until: NotRequired[str]
+
+QuestionKind = Literal["elicitation", "sampling"]
+
+
+class ToolQuestion(TypedDict):
+    """A tool's question, and its answer."""
+
+    answeredAt: NotRequired[str]
+    askedAt: str
+    expiresAt: str
+    kind: QuestionKind
+    questionId: str
+    # The parameters of `elicitation/create` or `sampling/createMessage`.
+    request: Any
+    # Omitted if the requester has not answered, or could not.
+    response: NotRequired[Any]
+
+
+class StepValues(TypedDict):
+    """The inputs and output of a step, if known."""
+
+    # Differences between the output and the action's output schema.
+    deviations: NotRequired[list[Finding]]
+    # The inputs, with references to outputs resolved. Secrets appear by name.
+    inputs: NotRequired[Any]
+    # The tool's result in its own protocol, if the worker sent one. If the step has not completed, this is the result
+    # of the last failure.
+    native: NotRequired[Any]
+    output: NotRequired[Any]
+    # The tool's questions and their answers, oldest first.
+    questions: NotRequired[list[ToolQuestion]]
+    stepId: str
 
 
 class ExecutionGetOutput(TypedDict):
-    execution: ExecutionRecord
-    # The execution in plain words.
-    summary: NotRequired[CallSummary]
     # Each call in plain words, in the order of the plan. A compensation is listed once it is due.
     calls: NotRequired[list[CallSummary]]
-    # The inputs and output of each step. Present if `includePayloads` is set.
-    values: NotRequired[list[StepValues]]
-    # True if secrets were replaced by `[MASKED SECRET]`.
-    secretsMasked: NotRequired[bool]
+    execution: ExecutionRecord
     # A human-readable explanation of what the execution is waiting for and how to unblock it. Contains at least one
     # sentence, most urgent first.
     explanation: NotRequired[list[Explained]]
     # An opaque log position. Pass it back unchanged; do not parse or compare it.
     position: NotRequired[str]
+    # True if secrets were replaced by `[MASKED SECRET]`.
+    secretsMasked: NotRequired[bool]
+    # The execution in plain words.
+    summary: NotRequired[CallSummary]
+    # The inputs and output of each step. Present if `includePayloads` is set.
+    values: NotRequired[list[StepValues]]
 
 # The sort order of a list of executions.
 Sort = Literal["createdAt", "updatedAt"]
@@ -1993,135 +1996,135 @@ class ExecutionListInput(TypedDict):
     """`controlPlane.execution.list`: Lists executions, newest first unless `sort` is specified. An execution must match
     all specified filters. A filter with several values matches any of them."""
 
-    # The workspace. It must match the workspace of the caller's credential.
-    workspaceId: NotRequired[str]
-    status: NotRequired[Status]
-    limit: NotRequired[int]
-    # The number of items to skip. Cannot be combined with `cursor`.
-    offset: NotRequired[int]
+    # Filters by requester.
+    actorId: NotRequired[str]
+    # The minimum log position that the response must reflect.
+    atLeast: NotRequired[str]
+    # Filters by the intent's channel.
+    channelKey: NotRequired[str]
+    # Whether to include `counts` in the response.
+    countByStatus: NotRequired[bool]
+    # Returns only executions created at or after this time.
+    createdFrom: NotRequired[str]
+    # Returns only executions created before this time.
+    createdTo: NotRequired[str]
     # The `nextCursor` from the previous response. Use the same filters. Unlike with `offset`, executions created
     # between requests do not cause items to be repeated or skipped.
     cursor: NotRequired[str]
-    # Filters by any of these statuses, in addition to `status`.
-    statuses: NotRequired[Status | list[Status]]
-    verdict: NotRequired[Verdict | list[Verdict]]
-    riskTier: NotRequired[RiskTier | list[RiskTier]]
-    # Filters by a skill that the plan uses.
-    skillKey: NotRequired[str]
-    # Filters by requester.
-    actorId: NotRequired[str]
-    # Filters by requester, and also matches what this principal requested on behalf of others.
-    ownerId: NotRequired[str]
-    # Filters by the intent's channel.
-    channelKey: NotRequired[str]
-    # Filters by the schedule that submitted the execution.
-    scheduleId: NotRequired[str]
-    # Filters by task, which may be implicit.
-    taskId: NotRequired[str]
-    waitingFor: NotRequired[WaitingFor | list[WaitingFor]]
+    # Filters by the `errorCode` of failed or rejected executions.
+    errorCode: NotRequired[str | list[str]]
+    # Filters by execution ID. The other filters still apply.
+    executionId: NotRequired[str | list[str]]
+    # Whether to include the `summary` of each execution.
+    includeSummaries: NotRequired[bool]
+    limit: NotRequired[int]
+    # Filters by whether a step has an unknown outcome.
+    mayHaveBeenDone: NotRequired[bool]
     # Filters by execution mode. Use `observe` for executions that were evaluated but not run.
     mode: NotRequired[Mode | list[Mode]]
-    # Text to search for in the intent's text. Case-insensitive, 1 to 200 characters.
-    text: NotRequired[str]
+    # The number of items to skip. Cannot be combined with `cursor`.
+    offset: NotRequired[int]
+    # Filters by requester, and also matches what this principal requested on behalf of others.
+    ownerId: NotRequired[str]
+    riskTier: NotRequired[RiskTier | list[RiskTier]]
+    # Filters by the schedule that submitted the execution.
+    scheduleId: NotRequired[str]
     # Like `text`, but also matches the start of an execution ID. If the caller may read an execution's payloads, it
     # also matches words in its inputs, and amounts such as `1,250.00` or `1250 EUR`. Secrets never match.
     search: NotRequired[str]
     # Filters by a `segment` from `overview.get`.
     segment: NotRequired[str]
-    # Filters by whether a step has an unknown outcome.
-    mayHaveBeenDone: NotRequired[bool]
-    # Returns only executions created at or after this time.
-    createdFrom: NotRequired[str]
-    # Returns only executions created before this time.
-    createdTo: NotRequired[str]
+    # Filters by a skill that the plan uses.
+    skillKey: NotRequired[str]
+    # The timestamp to sort by, newest first. With `updatedAt`, an execution that changes during pagination moves to the
+    # front and may be returned twice.
+    sort: NotRequired[Sort]
+    status: NotRequired[Status]
+    # Filters by any of these statuses, in addition to `status`.
+    statuses: NotRequired[Status | list[Status]]
+    # Filters by task, which may be implicit.
+    taskId: NotRequired[str]
+    # Text to search for in the intent's text. Case-insensitive, 1 to 200 characters.
+    text: NotRequired[str]
     # Returns only executions last updated at or after this time.
     updatedFrom: NotRequired[str]
     # Returns only executions last updated before this time.
     updatedTo: NotRequired[str]
-    # Filters by execution ID. The other filters still apply.
-    executionId: NotRequired[str | list[str]]
-    # Filters by the `errorCode` of failed or rejected executions.
-    errorCode: NotRequired[str | list[str]]
-    # The timestamp to sort by, newest first. With `updatedAt`, an execution that changes during pagination moves to the
-    # front and may be returned twice.
-    sort: NotRequired[Sort]
-    # Whether to include `counts` in the response.
-    countByStatus: NotRequired[bool]
-    # Whether to include the `summary` of each execution.
-    includeSummaries: NotRequired[bool]
-    # The minimum log position that the response must reflect.
-    atLeast: NotRequired[str]
+    verdict: NotRequired[Verdict | list[Verdict]]
+    waitingFor: NotRequired[WaitingFor | list[WaitingFor]]
+    # The workspace. It must match the workspace of the caller's credential.
+    workspaceId: NotRequired[str]
 
 
 class ExecutionSummary(TypedDict):
+    actorId: NotRequired[str]
+    channelKey: NotRequired[str]
+    createdAt: NotRequired[str]
+    errorCode: NotRequired[str]
     executionId: str
-    status: Status
-    updatedAt: str
+    lane: NotRequired[LaneState]
     # Whether any step has an unknown outcome. Use `execution.get` to see which.
     mayHaveBeenDone: NotRequired[bool]
-    riskTier: NotRequired[RiskTier]
-    lane: NotRequired[LaneState]
-    createdAt: NotRequired[str]
-    text: NotRequired[str]
-    actorId: NotRequired[str]
-    requiresApproval: NotRequired[bool]
-    errorCode: NotRequired[str]
-    verdict: NotRequired[Verdict]
-    channelKey: NotRequired[str]
-    waitingFor: NotRequired[list[WaitingFor]]
     # The execution mode. In `observe` mode, the plan was evaluated but no steps were run.
     mode: NotRequired[Mode]
+    requiresApproval: NotRequired[bool]
+    riskTier: NotRequired[RiskTier]
     # The schedule that submitted the execution.
     scheduleId: NotRequired[str]
-    # The task that the execution belongs to, which may be implicit.
-    taskId: NotRequired[str]
+    status: Status
     # Present if `includeSummaries` is set, unless the execution's events cannot be read.
     summary: NotRequired[CallSummary]
+    # The task that the execution belongs to, which may be implicit.
+    taskId: NotRequired[str]
+    text: NotRequired[str]
+    updatedAt: str
+    verdict: NotRequired[Verdict]
+    waitingFor: NotRequired[list[WaitingFor]]
 
 
 class ExecutionListOutput(TypedDict):
-    items: list[ExecutionSummary]
-    # The total number of matching items, regardless of `limit`.
-    total: int
-    # The cursor for the next page. Omitted on the last page.
-    nextCursor: NotRequired[str]
     # The number of executions in each status, ignoring the `status` and `statuses` filters. Present if `countByStatus`
     # is set.
     counts: NotRequired[dict[str, int]]
+    items: list[ExecutionSummary]
+    # The cursor for the next page. Omitted on the last page.
+    nextCursor: NotRequired[str]
     # True if `actorId` is specified, and an erased execution matches it and `updatedFrom`.
     omitsErased: NotRequired[bool]
     # An opaque log position. Pass it back unchanged; do not parse or compare it.
     position: NotRequired[str]
+    # The total number of matching items, regardless of `limit`.
+    total: int
 
 
 class ExecutionPauseInput(TypedDict):
     """`controlPlane.execution.pause`: Pauses a run. No new steps start, steps in flight are allowed to finish, and
     votes are still accepted."""
 
-    runId: str
     # The acting principal. Specifying anyone other than the caller requires the `act-as` grant.
     pausedBy: str
     reason: NotRequired[str]
+    runId: str
 
 
 class ExecutionPauseOutput(TypedDict):
-    runId: str
-    status: Status
-    pausedAt: str
     executionId: NotRequired[str]
+    pausedAt: str
     # An opaque log position. Pass it back unchanged; do not parse or compare it.
     position: NotRequired[str]
+    runId: str
+    status: Status
 
 
 class ExecutionPauseManyInput(TypedDict):
     """`controlPlane.execution.cancel.many`, `.pause.many` and `.retry.many`: Applies the operation to each execution as
     if it were requested individually. No run ID is needed, because the latest run is used."""
 
+    # The acting principal. Specifying anyone other than the caller requires the `act-as` grant.
+    by: NotRequired[str]
     executionIds: str | list[str]
     # The reason, recorded in each execution's history.
     reason: NotRequired[str]
-    # The acting principal. Specifying anyone other than the caller requires the `act-as` grant.
-    by: NotRequired[str]
 
 
 class ExecutionPauseManyOutput(TypedDict):
@@ -2133,7 +2136,7 @@ class ExecutionPauseManyOutput(TypedDict):
 
 class ExecutionQuestionAnswerInput(TypedDict):
     """`controlPlane.execution.question.answer`: Answers the question of a running tool. Only the requester can answer,
-    and an answer cannot set or change an input of the call. Not in the reference contract."""
+    and an answer cannot change an input that was approved or that policy reads. Not in the reference contract."""
 
     executionId: str
     # The step's `awaitedAnswer`.
@@ -2144,8 +2147,8 @@ class ExecutionQuestionAnswerInput(TypedDict):
 
 
 class ExecutionQuestionAnswerOutput(TypedDict):
-    executionId: str
     answeredAt: str
+    executionId: str
     # An opaque log position. Pass it back unchanged; do not parse or compare it.
     position: NotRequired[str]
 
@@ -2153,26 +2156,26 @@ class ExecutionQuestionAnswerOutput(TypedDict):
 class ExecutionRejectInput(TypedDict):
     """`controlPlane.execution.reject`: Casts a vote to reject a blocked step, which ends the run."""
 
-    executionId: str
-    stepId: str
-    # The approver. Specifying anyone other than the caller requires the `act-as` grant.
-    rejectedBy: str
-    reason: str
-    planHash: NotRequired[str]
-    inputsDigest: NotRequired[str]
     # The round of voting that the vote applies to. Defaults to the open round.
     blockId: NotRequired[str]
+    executionId: str
+    inputsDigest: NotRequired[str]
+    planHash: NotRequired[str]
+    reason: str
+    # The approver. Specifying anyone other than the caller requires the `act-as` grant.
+    rejectedBy: str
+    stepId: str
 
 
 class ExecutionRejectOutput(TypedDict):
-    executionId: str
-    stepId: str
-    status: Status
-    rejectedAt: str
     blockId: NotRequired[str]
+    executionId: str
     planHash: NotRequired[str]
     # An opaque log position. Pass it back unchanged; do not parse or compare it.
     position: NotRequired[str]
+    rejectedAt: str
+    status: Status
+    stepId: str
 
 
 class ExecutionResolveInput(TypedDict):
@@ -2181,61 +2184,61 @@ class ExecutionResolveInput(TypedDict):
     `controlPlane.execution.retry`. Not in the reference contract."""
 
     executionId: str
-    stepId: str
-    resolution: Resolution
-    # How the outcome was determined. This is stored in the execution's history.
-    reason: str
     # The step's output, which must match the action's output schema. Allowed only with `done`. Defaults to an empty
     # object.
     output: NotRequired[Any]
-    # The failed run that the caller reviewed. Defaults to the latest run.
-    runId: NotRequired[str]
+    # How the outcome was determined. This is stored in the execution's history.
+    reason: str
+    resolution: Resolution
+    # The acting principal. Specifying anyone other than the caller requires the `act-as` grant.
+    resolvedBy: NotRequired[str]
     # Whether to resume the execution. If `false`, the outcome is only recorded and the execution stays stopped.
     # Defaults to `true`.
     resume: NotRequired[bool]
-    # The acting principal. Specifying anyone other than the caller requires the `act-as` grant.
-    resolvedBy: NotRequired[str]
+    # The failed run that the caller reviewed. Defaults to the latest run.
+    runId: NotRequired[str]
+    stepId: str
 
 
 class ExecutionResolveOutput(TypedDict):
     executionId: str
-    stepId: str
+    # An opaque log position. Pass it back unchanged; do not parse or compare it.
+    position: NotRequired[str]
     resolution: Resolution
-    status: Status
     resolvedAt: str
     # The principal that first recorded this resolution.
     resolvedBy: NotRequired[str]
     # The resumed run. Omitted while other steps still need to be resolved.
     runId: NotRequired[str]
+    status: Status
+    stepId: str
     # Other steps with an unknown outcome that must be resolved before the execution resumes.
     unresolved: NotRequired[list[str]]
-    # An opaque log position. Pass it back unchanged; do not parse or compare it.
-    position: NotRequired[str]
 
 
 class ExecutionResumeInput(TypedDict):
     """`controlPlane.execution.resume`: Resumes a paused run."""
 
-    runId: str
     # The acting principal. Specifying anyone other than the caller requires the `act-as` grant.
     resumedBy: str
+    runId: str
 
 
 class ExecutionResumeOutput(TypedDict):
-    runId: str
-    status: Status
-    resumedAt: str
     executionId: NotRequired[str]
     # An opaque log position. Pass it back unchanged; do not parse or compare it.
     position: NotRequired[str]
+    resumedAt: str
+    runId: str
+    status: Status
 
 
 class ExecutionResumeManyInput(TypedDict):
     """`controlPlane.execution.resume.many`: Resumes each of the specified paused executions."""
 
-    executionIds: str | list[str]
     # The acting principal. Specifying anyone other than the caller requires the `act-as` grant.
     by: NotRequired[str]
+    executionIds: str | list[str]
 
 
 class ExecutionResumeManyOutput(TypedDict):
@@ -2245,13 +2248,13 @@ class ExecutionResumeManyOutput(TypedDict):
     position: NotRequired[str]
 
 ExecutionRetryInput = TypedDict("ExecutionRetryInput", {
-    "runId": "str",
-    "retriedBy": "str",
-    "reason": "NotRequired[str]",
     "confirm": "NotRequired[list[str]]",
+    "drop": "NotRequired[list[str]]",
     "from": "NotRequired[str]",
     "inputs": "NotRequired[dict[str, dict[str, Any]]]",
-    "drop": "NotRequired[list[str]]",
+    "reason": "NotRequired[str]",
+    "retriedBy": "str",
+    "runId": "str",
 })
 
 # The stage of an execution's lifecycle that an event belongs to.
@@ -2259,26 +2262,26 @@ Stage = Literal["intent", "plan", "policy", "approval", "execution", "step", "in
 
 
 class ExecutionRetryOutput(TypedDict):
+    executionId: NotRequired[str]
+    # The phase that is retried.
+    phase: Stage
+    # An opaque log position. Pass it back unchanged; do not parse or compare it.
+    position: NotRequired[str]
+    retriedAt: str
     # The new run.
     runId: str
     status: Status
-    # The phase that is retried.
-    phase: Stage
-    retriedAt: str
-    executionId: NotRequired[str]
-    # An opaque log position. Pass it back unchanged; do not parse or compare it.
-    position: NotRequired[str]
 
 
 class ExecutionRetryManyInput(TypedDict):
     """`controlPlane.execution.cancel.many`, `.pause.many` and `.retry.many`: Applies the operation to each execution as
     if it were requested individually. No run ID is needed, because the latest run is used."""
 
+    # The acting principal. Specifying anyone other than the caller requires the `act-as` grant.
+    by: NotRequired[str]
     executionIds: str | list[str]
     # The reason, recorded in each execution's history.
     reason: NotRequired[str]
-    # The acting principal. Specifying anyone other than the caller requires the `act-as` grant.
-    by: NotRequired[str]
 
 
 class ExecutionRetryManyOutput(TypedDict):
@@ -2292,84 +2295,84 @@ class ExecutionShutdownInput(TypedDict):
     """`controlPlane.execution.shutdown`: Identical to `controlPlane.execution.abort`. Every way of ending a run early
     behaves the same: no new steps start, and steps in flight are allowed to finish."""
 
+    reason: NotRequired[str]
     runId: str
     # The acting principal. Specifying anyone other than the caller requires the `act-as` grant.
     shutdownBy: str
-    reason: NotRequired[str]
 
 
 class ExecutionShutdownOutput(TypedDict):
-    runId: str
-    status: Status
-    shutdownAt: str
     executionId: NotRequired[str]
     # An opaque log position. Pass it back unchanged; do not parse or compare it.
     position: NotRequired[str]
+    runId: str
+    shutdownAt: str
+    status: Status
 
 
 class ExecutionSignalInput(TypedDict):
     """`controlPlane.execution.signal`: Sends an external signal that a `core.signal` step waits for. The signal may
     arrive before the step starts. Only the first signal with a given name is used. Not in the reference contract."""
 
-    executionId: str
-    name: str
     # The signal's payload, up to 64 KiB. The step returns it as `data`.
     data: NotRequired[Any]
+    executionId: str
+    name: str
 
 
 class ExecutionSignalOutput(TypedDict):
     executionId: str
     name: str
-    status: Status
-    signalledAt: str
     # An opaque log position. Pass it back unchanged; do not parse or compare it.
     position: NotRequired[str]
+    signalledAt: str
+    status: Status
 
 
 class ExecutionStartInput(TypedDict):
     """`controlPlane.execution.start`: Starts running a verified plan. Repeating the request returns the same run."""
 
     executionId: str
-    planId: str
     # The execution mode. It can be stricter than the intent's mode, but never less strict.
     mode: NotRequired[Mode]
+    planId: str
 
 
 class ExecutionStartOutput(TypedDict):
-    runId: str
-    status: Status
-    startedAt: str
     planHash: NotRequired[str]
     # An opaque log position. Pass it back unchanged; do not parse or compare it.
     position: NotRequired[str]
+    runId: str
+    startedAt: str
+    status: Status
 
 
 class ExecutionStepReportInput(TypedDict):
     """`controlPlane.execution.step.report`: Reports the result of a step that its skill accepted for asynchronous
     completion. Only the first report for an attempt is used."""
 
+    # A human-readable error message for a failed step.
+    error: NotRequired[str]
+    # A stable error code for a failed step, such as `CARD_DECLINED`.
+    errorCode: NotRequired[str]
     executionId: str
-    stepId: str
-    # The completion token from the call's `Cp-Token` header.
-    token: str
     outcome: ReportedOutcome
     # The output of a completed step. It must match the action's output schema.
     output: NotRequired[Any]
-    # A stable error code for a failed step, such as `CARD_DECLINED`.
-    errorCode: NotRequired[str]
-    # A human-readable error message for a failed step.
-    error: NotRequired[str]
     # Whether a retry may succeed.
     retryable: NotRequired[bool]
+    stepId: str
+    # The completion token from the call's `Cp-Token` header.
+    token: str
 
 
 class ExecutionStepReportOutput(TypedDict):
     executionId: str
-    stepId: str
-    status: Status
-    reportedAt: str
     # An opaque log position. Pass it back unchanged; do not parse or compare it.
     position: NotRequired[str]
+    reportedAt: str
+    status: Status
+    stepId: str
 
 
 class HealthGetInput(TypedDict):
@@ -2383,48 +2386,48 @@ ServiceState = Literal["running", "away", "unknown"]
 
 
 class ServiceHealth(TypedDict):
-    # The service name, such as `executor`.
-    service: str
-    state: ServiceState
-    # The number of broker connections from the service's processes. Each process has one or two.
-    connections: NotRequired[int]
-    # The number of messages that no process has received yet.
-    waiting: NotRequired[int]
-    # The number of messages that have been received but not yet fully processed.
-    underWay: NotRequired[int]
     # The number of events in the log that the service has not read yet.
     behind: NotRequired[int]
+    # The number of broker connections from the service's processes. Each process has one or two.
+    connections: NotRequired[int]
     # The reasons the service is not ready, by topic, as reported by `/readyz`. Empty if it is ready. Available only for
     # the process that handles this request.
     reasons: NotRequired[dict[str, str]]
+    # The service name, such as `executor`.
+    service: str
+    state: ServiceState
+    # The number of messages that have been received but not yet fully processed.
+    underWay: NotRequired[int]
+    # The number of messages that no process has received yet.
+    waiting: NotRequired[int]
 
 
 class HealthGetOutput(TypedDict):
-    services: list[ServiceHealth]
     # Whether an external planner follows this workspace's requests for drafts. Omitted if that is unknown.
     externalPlannerConnected: NotRequired[bool]
     # An opaque log position. Pass it back unchanged; do not parse or compare it.
     position: NotRequired[str]
+    services: list[ServiceHealth]
 
 
 class HoldLiftInput(TypedDict):
     """`controlPlane.hold.lift`: Lifts a hold and resumes the executions that it blocked. Not in the reference
     contract."""
 
-    scope: str
-    # The hold's `revocation`, if it has one. Required to lift the hold on a revoked principal's work.
-    revocation: NotRequired[int]
-    reason: NotRequired[str]
     # The number of held executions to resume per second. Defaults to 1,000.
     perSecond: NotRequired[int]
+    reason: NotRequired[str]
+    # The hold's `revocation`, if it has one. Required to lift the hold on a revoked principal's work.
+    revocation: NotRequired[int]
+    scope: str
 
 
 class HoldLiftOutput(TypedDict):
-    scope: str
     liftedAt: str
-    revocation: NotRequired[int]
     # An opaque log position. Pass it back unchanged; do not parse or compare it.
     position: NotRequired[str]
+    revocation: NotRequired[int]
+    scope: str
 
 # `controlPlane.hold.list`: Lists the active holds. Not in the reference contract.
 HoldListInput = dict[str, Any]
@@ -2440,10 +2443,10 @@ class HoldPlaceInput(TypedDict):
     """`controlPlane.hold.place`: Places a hold. No new work starts within its scope until it is lifted. If the hold
     already exists, it is left unchanged. Not in the reference contract."""
 
-    # The scope of the hold: `all`, `skill:<key>`, `publisher:<id>` or `actor:<id>`.
-    scope: str
     # The reason for the hold, shown to everyone whose executions are held.
     reason: NotRequired[str]
+    # The scope of the hold: `all`, `skill:<key>`, `publisher:<id>` or `actor:<id>`.
+    scope: str
 
 
 class HoldPlaceOutput(TypedDict):
@@ -2460,50 +2463,50 @@ class IncidentListInput(TypedDict):
     """`controlPlane.incident.list`: Lists incidents, newest first. An incident is a failure that requires an operator's
     attention. Not in the reference contract."""
 
-    status: NotRequired[IncidentStatus]
-    # Filters by the affected execution.
-    executionId: NotRequired[str]
-    # Filters by incident code, such as `POISON_MESSAGE`.
-    code: NotRequired[str | list[str]]
-    limit: NotRequired[int]
-    # The `nextCursor` from the previous response. Use the same filters.
-    cursor: NotRequired[str]
     # The minimum log position that the response must reflect.
     atLeast: NotRequired[str]
+    # Filters by incident code, such as `POISON_MESSAGE`.
+    code: NotRequired[str | list[str]]
+    # The `nextCursor` from the previous response. Use the same filters.
+    cursor: NotRequired[str]
+    # Filters by the affected execution.
+    executionId: NotRequired[str]
+    limit: NotRequired[int]
+    status: NotRequired[IncidentStatus]
 
 
 class IncidentSummary(TypedDict):
-    incidentId: str
-    status: IncidentStatus
-    code: str
-    cause: str
     # The affected aggregate or message.
     about: str
-    # The service that raised the incident.
-    service: str
-    raisedAt: str
     # Human-readable guidance on how to resolve the incident.
     advice: str
-    # The affected execution.
-    executionId: NotRequired[str]
+    cause: str
+    code: str
     # The event that could not be processed.
     eventId: NotRequired[str]
-    resolvedAt: NotRequired[str]
-    resolvedBy: NotRequired[str]
+    # The affected execution.
+    executionId: NotRequired[str]
+    incidentId: str
+    raisedAt: str
     # The reason given when the incident was resolved.
     reason: NotRequired[str]
+    resolvedAt: NotRequired[str]
+    resolvedBy: NotRequired[str]
+    # The service that raised the incident.
+    service: str
+    status: IncidentStatus
 
 
 class IncidentListOutput(TypedDict):
     items: list[IncidentSummary]
-    # The total number of matching items, regardless of `limit`.
-    total: int
-    # The number of matching incidents that are open, ignoring the `status` filter.
-    open: int
     # The cursor for the next page. Omitted on the last page.
     nextCursor: NotRequired[str]
+    # The number of matching incidents that are open, ignoring the `status` filter.
+    open: int
     # An opaque log position. Pass it back unchanged; do not parse or compare it.
     position: NotRequired[str]
+    # The total number of matching items, regardless of `limit`.
+    total: int
 
 
 class IncidentResolveInput(TypedDict):
@@ -2519,9 +2522,9 @@ class IncidentResolveInput(TypedDict):
 
 class IncidentResolveOutput(TypedDict):
     incidentId: str
-    resolvedAt: str
     # An opaque log position. Pass it back unchanged; do not parse or compare it.
     position: NotRequired[str]
+    resolvedAt: str
 
 # When a request returns the execution of an earlier identical request instead of creating a new one.
 Join = Literal["always", "if_approval_required", "if_not_started"]
@@ -2530,81 +2533,67 @@ Join = Literal["always", "if_approval_required", "if_not_started"]
 class IntentSubmitInput(TypedDict):
     """`controlPlane.intent.submit`: Submits an intent, which creates an execution."""
 
-    # The workspace. It must match the workspace of the caller's credential.
-    workspaceId: str
-    # The text of the intent, up to 64 KiB in UTF-8.
-    text: str
     # The principal on whose behalf the intent is submitted. Specifying anyone other than the caller requires the `act-
     # as` grant.
     actorId: NotRequired[str]
     channelKey: NotRequired[str]
-    # Additional data. Set `playbook` and `params` to use a playbook of an installed skill.
-    metadata: NotRequired[dict[str, Any]]
-    # A trace ID of 32 lowercase hexadecimal digits. If `traceparent` is also specified, it takes precedence.
-    traceId: NotRequired[str]
-    # A plan draft. If omitted, a playbook or an external planner provides the draft.
-    draft: NotRequired[dict[str, Any]]
-    start: NotRequired[Start]
-    mode: NotRequired[Mode]
     # The deadline. After this time, the execution fails with `DEADLINE_EXCEEDED`.
     deadlineAt: NotRequired[str]
+    # A plan draft. If omitted, a playbook or an external planner provides the draft.
+    draft: NotRequired[dict[str, Any]]
     # Deduplicates identical requests. Instead of creating an execution, the operation returns the execution of the
     # caller's most recent identical request. This applies while that execution is unfinished, and for 24 hours after it
     # finishes unless its result was collected with `execution.caller.report`. If a `draft` is specified, `text` is not
     # compared. Ignored if the request has an idempotency key.
     join: NotRequired[Join]
+    # Additional data. Set `playbook` and `params` to use a playbook of an installed skill.
+    metadata: NotRequired[dict[str, Any]]
+    mode: NotRequired[Mode]
+    start: NotRequired[Start]
+    # The text of the intent, up to 64 KiB in UTF-8.
+    text: str
+    # A trace ID of 32 lowercase hexadecimal digits. If `traceparent` is also specified, it takes precedence.
+    traceId: NotRequired[str]
     # How long to wait for the execution to finish, so that the response contains its `result`. The wait ends early if
     # the execution needs an approver, a worker or other outside input. The server does not wait if it is busy, or if
     # the caller cannot read the execution.
     waitMs: NotRequired[int]
+    # The workspace. It must match the workspace of the caller's credential.
+    workspaceId: str
 
 
 class GetOutput(TypedDict):
-    execution: ExecutionRecord
-    # The execution in plain words.
-    summary: NotRequired[CallSummary]
     # Each call in plain words, in the order of the plan. A compensation is listed once it is due.
     calls: NotRequired[list[CallSummary]]
-    # The inputs and output of each step. Present if `includePayloads` is set.
-    values: NotRequired[list[StepValues]]
-    # True if secrets were replaced by `[MASKED SECRET]`.
-    secretsMasked: NotRequired[bool]
+    execution: ExecutionRecord
     # A human-readable explanation of what the execution is waiting for and how to unblock it. Contains at least one
     # sentence, most urgent first.
     explanation: NotRequired[list[Explained]]
     # An opaque log position. Pass it back unchanged; do not parse or compare it.
     position: NotRequired[str]
+    # True if secrets were replaced by `[MASKED SECRET]`.
+    secretsMasked: NotRequired[bool]
+    # The execution in plain words.
+    summary: NotRequired[CallSummary]
+    # The inputs and output of each step. Present if `includePayloads` is set.
+    values: NotRequired[list[StepValues]]
 
 
 class IntentSubmitOutput(TypedDict):
     executionId: str
     intentId: str
-    status: Status
-    receivedAt: str
     # Present if `join` returned the execution of an earlier request.
     joined: NotRequired[bool]
-    # The response of `execution.get` with payloads. Present if the execution finished within `waitMs`.
-    result: NotRequired[GetOutput]
     # An opaque log position. Pass it back unchanged; do not parse or compare it.
     position: NotRequired[str]
+    receivedAt: str
+    # The response of `execution.get` with payloads. Present if the execution finished within `waitMs`.
+    result: NotRequired[GetOutput]
+    status: Status
 
 # `controlPlane.notice.list`: Lists the notification rules and the status of their destinations. Not in the reference
 # contract.
 NoticeListInput = dict[str, Any]
-
-# An event that can trigger a notification.
-Happening = Literal["incident.raised", "approval.waits", "approval.expires", "approval.escalated", "execution.failed"]
-
-
-class NoticeRule(TypedDict):
-    """A notification rule: a set of triggers and the destinations to notify."""
-
-    on: list[Happening]
-    # The destinations to notify, by the names that the operator configured.
-    to: list[str]
-    # How many minutes before expiry to send `approval.expires`. Defaults to 60. It is never sent before half of the
-    # approval window has elapsed.
-    minutesBefore: NotRequired[int]
 
 # The delivery method of a destination.
 DestinationKind = Literal["mail", "webhook", "slack"]
@@ -2616,42 +2605,56 @@ DestinationState = Literal["ready", "failing", "unknown"]
 class Destination(TypedDict):
     """The status of a destination."""
 
-    name: str
-    kind: NotRequired[DestinationKind]
-    state: DestinationState
     # The reason deliveries fail. It never contains an address or a secret.
     error: NotRequired[str]
+    kind: NotRequired[DestinationKind]
+    name: str
     since: str
+    state: DestinationState
+
+# An event that can trigger a notification.
+Happening = Literal["incident.raised", "approval.waits", "approval.expires", "approval.escalated", "execution.failed"]
+
+
+class NoticeRule(TypedDict):
+    """A notification rule: a set of triggers and the destinations to notify."""
+
+    # How many minutes before expiry to send `approval.expires`. Defaults to 60. It is never sent before half of the
+    # approval window has elapsed.
+    minutesBefore: NotRequired[int]
+    on: list[Happening]
+    # The destinations to notify, by the names that the operator configured.
+    to: list[str]
 
 
 class NoticeListOutput(TypedDict):
-    rules: list[NoticeRule]
     # The destinations whose status a notifier has reported.
     destinations: list[Destination]
-    # Identifies these rules in `basedOn`.
-    version: NotRequired[str]
-    setBy: NotRequired[str]
-    setAt: NotRequired[str]
     # An opaque log position. Pass it back unchanged; do not parse or compare it.
     position: NotRequired[str]
+    rules: list[NoticeRule]
+    setAt: NotRequired[str]
+    setBy: NotRequired[str]
+    # Identifies these rules in `basedOn`.
+    version: NotRequired[str]
 
 
 class NoticeSetInput(TypedDict):
     """`controlPlane.notice.set`: Replaces all notification rules of the workspace. Not in the reference contract."""
 
-    rules: list[NoticeRule]
     # The `version` of the rules that these replace. If they have changed, the request is rejected.
     basedOn: NotRequired[str]
+    rules: list[NoticeRule]
 
 
 class NoticeSetOutput(TypedDict):
-    rules: list[NoticeRule]
-    # Identifies these rules in `basedOn`.
-    version: NotRequired[str]
     # The status of the destinations that the rules reference. Omitted if no notifier responded in time.
     destinations: NotRequired[list[Destination]]
     # An opaque log position. Pass it back unchanged; do not parse or compare it.
     position: NotRequired[str]
+    rules: list[NoticeRule]
+    # Identifies these rules in `basedOn`.
+    version: NotRequired[str]
 
 
 class NoticeTestInput(TypedDict):
@@ -2674,40 +2677,26 @@ class OverviewGetInput(TypedDict):
     """`controlPlane.overview.get`: Returns statistics on recent executions, and the current budget totals. Previews and
     erased executions are not counted. Not in the reference contract."""
 
+    # The minimum log position that the response must reflect.
+    atLeast: NotRequired[str]
     # The length of a period. Defaults to `day`.
     per: NotRequired[Window]
     # The number of periods, including the current one. Defaults to 7.
     periods: NotRequired[int]
-    # The time zone in which periods start, such as `Europe/Berlin`. Defaults to UTC.
-    timeZone: NotRequired[str]
-    # Requests `interruptions` for the calls that tasks made to this skill with `call.authorize`.
-    skillKey: NotRequired[str]
     # The start of `interruptions`, which is rounded down to a quarter of an hour. Defaults to that of the first period.
     since: NotRequired[str]
-    # The minimum log position that the response must reflect.
-    atLeast: NotRequired[str]
+    # Requests `interruptions` for the calls that tasks made to this skill with `call.authorize`.
+    skillKey: NotRequired[str]
+    # The time zone in which periods start, such as `Europe/Berlin`. Defaults to UTC.
+    timeZone: NotRequired[str]
 
-
-class VerdictCount(TypedDict):
-    # `blocked` if policy denied a step, otherwise `assist` if a step requested approval, otherwise `autonomous`.
-    verdict: Verdict
-    count: int
-    # The `segment` filter of `execution.list` that selects these executions.
-    segment: str
-
-
-class VerdictAmount(TypedDict):
-    # `autonomous` and `assist` sum the steps that completed without and with a vote, less their compensations.
-    # `blocked` sums the steps that policy denied.
-    verdict: Verdict
-    amount: Amount
-    amountText: str
-    segment: str
-
-PeriodStatistics = TypedDict("PeriodStatistics", {
+BudgetTotal = TypedDict("BudgetTotal", {
+    "actorId": "NotRequired[str]",
+    "by": "list[str]",
+    "executionId": "NotRequired[str]",
     "from": "str",
-    "executions": "list[VerdictCount]",
-    "money": "list[VerdictAmount]",
+    "segment": "str",
+    "usage": "BudgetUsage",
 })
 
 
@@ -2716,21 +2705,6 @@ class DecisionTime(TypedDict):
     segment: str
     # The exclusive upper bound. Omitted for the last range.
     underMs: NotRequired[int]
-
-
-class RuleCount(TypedDict):
-    policyId: str
-    count: int
-    segment: str
-
-BudgetTotal = TypedDict("BudgetTotal", {
-    "usage": "BudgetUsage",
-    "by": "list[str]",
-    "from": "str",
-    "segment": "str",
-    "actorId": "NotRequired[str]",
-    "executionId": "NotRequired[str]",
-})
 
 
 class InterruptionCause(TypedDict):
@@ -2744,18 +2718,18 @@ class InterruptionCause(TypedDict):
 class HostInterruptions(TypedDict):
     """The calls of one host's tasks. Each interrupted call is counted once."""
 
-    host: str
-    calls: int
-    # The calls for which the host prompted its end user.
-    prompts: int
     # The calls that requested approval.
     approvals: int
-    # The calls that policy denied.
-    denials: int
-    # The calls that only trial mode kept from being interrupted.
-    trial: int
+    calls: int
     # The most frequent first.
     causes: list[InterruptionCause]
+    # The calls that policy denied.
+    denials: int
+    host: str
+    # The calls for which the host prompted its end user.
+    prompts: int
+    # The calls that only trial mode kept from being interrupted.
+    trial: int
 
 Interruptions = TypedDict("Interruptions", {
     "from": "str",
@@ -2764,50 +2738,79 @@ Interruptions = TypedDict("Interruptions", {
 })
 
 
+class VerdictCount(TypedDict):
+    count: int
+    # The `segment` filter of `execution.list` that selects these executions.
+    segment: str
+    # `blocked` if policy denied a step, otherwise `assist` if a step requested approval, otherwise `autonomous`.
+    verdict: Verdict
+
+
+class VerdictAmount(TypedDict):
+    amount: Amount
+    amountText: str
+    segment: str
+    # `autonomous` and `assist` sum the steps that completed without and with a vote, less their compensations.
+    # `blocked` sums the steps that policy denied.
+    verdict: Verdict
+
+PeriodStatistics = TypedDict("PeriodStatistics", {
+    "executions": "list[VerdictCount]",
+    "from": "str",
+    "money": "list[VerdictAmount]",
+})
+
+
+class RuleCount(TypedDict):
+    count: int
+    policyId: str
+    segment: str
+
+
 class OverviewGetOutput(TypedDict):
-    # Oldest first. Each period ends where the next one starts.
-    periods: list[PeriodStatistics]
-    # The sum of all periods.
-    total: PeriodStatistics
-    # The approval requests that were approved or rejected, by the time that the decision took.
-    decisionTimes: list[DecisionTime]
-    # The ten rules that caused the most approval requests. A request can have several rules.
-    rules: list[RuleCount]
-    # The number of executions of any age that have a step with an unknown outcome.
-    unknownOutcomes: int
-    meanDecisionMs: NotRequired[int]
     # The five largest totals of each budget in its current window. Requires the grant `policy.read`.
     budgets: NotRequired[list[BudgetTotal]]
+    # The approval requests that were approved or rejected, by the time that the decision took.
+    decisionTimes: list[DecisionTime]
     # Present if the request has `skillKey`.
     interruptions: NotRequired[Interruptions]
+    meanDecisionMs: NotRequired[int]
+    # Oldest first. Each period ends where the next one starts.
+    periods: list[PeriodStatistics]
     # An opaque log position. Pass it back unchanged; do not parse or compare it.
     position: NotRequired[str]
+    # The ten rules that caused the most approval requests. A request can have several rules.
+    rules: list[RuleCount]
+    # The sum of all periods.
+    total: PeriodStatistics
+    # The number of executions of any age that have a step with an unknown outcome.
+    unknownOutcomes: int
 
 
 class PlanCompileInput(TypedDict):
     """`controlPlane.plan.compile`: Submits a draft to an execution that is waiting for one. If `draft` is omitted, the
     operation waits until the plan is compiled and returns it."""
 
+    # Instead of `draft`, the reason why the intent cannot be planned. The execution is rejected, so the response is
+    # `PLAN_REJECTED` with the finding `DRAFT_DECLINED`.
+    decline: NotRequired[str]
+    draft: NotRequired[dict[str, Any]]
     executionId: str
     intentId: str
     # The model that wrote the draft, recorded for auditing.
     plannerModel: NotRequired[str]
     # The SHA-256 digest of the request to that model, recorded for auditing.
     promptDigest: NotRequired[str]
-    draft: NotRequired[dict[str, Any]]
-    # Instead of `draft`, the reason why the intent cannot be planned. The execution is rejected, so the response is
-    # `PLAN_REJECTED` with the finding `DRAFT_DECLINED`.
-    decline: NotRequired[str]
 
 
 class PlanCompileOutput(TypedDict):
-    planId: str
     compiledAt: str
-    stepCount: int
     # The SHA-256 digest of the plan's canonical JSON.
     deterministicHash: str
+    planId: str
     # An opaque log position. Pass it back unchanged; do not parse or compare it.
     position: NotRequired[str]
+    stepCount: int
 
 
 class PlanVerifyInput(TypedDict):
@@ -2820,45 +2823,80 @@ class PlanVerifyInput(TypedDict):
 
 
 class PlanVerifyOutput(TypedDict):
-    verdict: Verdict
-    requiresApproval: bool
-    verifiedAt: str
     blockedReasons: NotRequired[list[str]]
-    riskTier: NotRequired[RiskTier]
+    planHash: NotRequired[str]
     # The hash of the active bundle. Omitted if no policy is active, in which case the plan is blocked.
     policyVersion: NotRequired[str]
-    planHash: NotRequired[str]
     # An opaque log position. Pass it back unchanged; do not parse or compare it.
     position: NotRequired[str]
+    requiresApproval: bool
+    riskTier: NotRequired[RiskTier]
+    verdict: Verdict
+    verifiedAt: str
+
+# The type of an input that is visible to policies.
+InputType = Literal["string", "boolean", "integer"]
+
+
+class Limit(TypedDict):
+    """A budget, which tracks the number of steps and the money they move per hour, day or month."""
+
+    # Whether to count only steps that run without approval. If true, approved steps do not count against the budget.
+    autonomous: NotRequired[bool]
+    # The dimensions to group by: `actor`, `skill`, `currency`, or an input declared in the bundle's `inputs`. Each
+    # combination of values has its own total. If empty, there is one total for the whole workspace.
+    by: NotRequired[list[str]]
+    # Whether input values are compared exactly. By default, case, whitespace and Unicode forms are normalized, so `Ann
+    # ` and `ann` share a total.
+    exactKeys: NotRequired[bool]
+    # The IDs of policies. If there are any, only steps that one of them matches are counted.
+    matching: NotRequired[list[str]]
+    # The actions to count: `skill.key` for all actions of a skill, or `skill.key/action` for one.
+    of: list[str]
+    per: Window
+
+# The highest risk tier that can be approved in Slack.
+SlackMaxRisk = Literal["none", "low", "medium", "high"]
+
+
+class TaskSettings(TypedDict):
+    """The task settings of a policy bundle."""
+
+    # How long an implicit task remembers that it read personal data or secrets: 1 to 168. Defaults to 24.
+    implicitLifetimeHours: NotRequired[int]
+    # Inputs that select a target, by `skill.key` or `skill.key/action`. They add to those in the manifest.
+    sensitiveInputs: NotRequired[dict[str, dict[str, str]]]
+    # Output fields that outsiders cannot write, by `skill.key` or `skill.key/action`.
+    trustedOutputs: NotRequired[dict[str, dict[str, str]]]
 
 
 class TrustedKey(TypedDict):
     """A trusted public key. Keys are matched by their bytes, regardless of encoding, and never by name. The key type
     determines the algorithm: `ed25519`, or `rsa-pss-sha256` for RSA."""
 
-    # The public key: SPKI in PEM or base64, or the 32 raw bytes of an Ed25519 key in base64.
-    publicKey: str
     # The key's name. A signature that specifies a different name for this key is rejected. A signature that specifies
     # no name is accepted.
     keyId: NotRequired[str]
-    # The time from which the key is trusted, according to the control plane's clock.
-    notBefore: NotRequired[str]
     # The time until which the key is trusted, according to the control plane's clock and regardless of the timestamps
     # in a signature. Skills installed before this time remain installed.
     notAfter: NotRequired[str]
+    # The time from which the key is trusted, according to the control plane's clock.
+    notBefore: NotRequired[str]
+    # The public key: SPKI in PEM or base64, or the 32 raw bytes of an Ed25519 key in base64.
+    publicKey: str
 
 
 class TrustedPublisher(TypedDict):
-    id: str
-    # Accepted values of `publisher.provenance`, matched exactly. If both this list and the prefix list are empty, no
-    # provenance is accepted.
-    provenances: list[str]
-    # Accepted prefixes of `publisher.provenance`, such as `ci:acme/`.
-    provenancePrefixes: NotRequired[list[str]]
-    keys: list[TrustedKey]
     # Whether to accept a signature whose `expiresAt` has passed. To limit how long a key is trusted, set the key's
     # `notAfter`.
     allowExpiredSignatures: NotRequired[bool]
+    id: str
+    keys: list[TrustedKey]
+    # Accepted prefixes of `publisher.provenance`, such as `ci:acme/`.
+    provenancePrefixes: NotRequired[list[str]]
+    # Accepted values of `publisher.provenance`, matched exactly. If both this list and the prefix list are empty, no
+    # provenance is accepted.
+    provenances: list[str]
 
 
 class Trust(TypedDict):
@@ -2869,123 +2907,88 @@ class Trust(TypedDict):
 
     publishers: NotRequired[list[TrustedPublisher]]
 
-# The type of an input that is visible to policies.
-InputType = Literal["string", "boolean", "integer"]
-
 # How the values of a visible input are parsed and normalized.
 ValueType = Literal["string", "integer", "boolean", "number", "path", "url", "email", "account", "command"]
 
 VisibleInput = TypedDict("VisibleInput", {
-    "type": "ValueType",
-    "from": "dict[str, list[str]]",
     "base": "NotRequired[str]",
+    "from": "dict[str, list[str]]",
+    "type": "ValueType",
 })
-
-
-class TaskSettings(TypedDict):
-    """The task settings of a policy bundle."""
-
-    # Inputs that select a target, by `skill.key` or `skill.key/action`. They add to those in the manifest.
-    sensitiveInputs: NotRequired[dict[str, dict[str, str]]]
-    # Output fields that outsiders cannot write, by `skill.key` or `skill.key/action`.
-    trustedOutputs: NotRequired[dict[str, dict[str, str]]]
-    # How long an implicit task remembers that it read personal data or secrets: 1 to 168. Defaults to 24.
-    implicitLifetimeHours: NotRequired[int]
-
-
-class Limit(TypedDict):
-    """A budget, which tracks the number of steps and the money they move per hour, day or month."""
-
-    # The actions to count: `skill.key` for all actions of a skill, or `skill.key/action` for one.
-    of: list[str]
-    # The dimensions to group by: `actor`, `skill`, `currency`, or an input declared in the bundle's `inputs`. Each
-    # combination of values has its own total. If empty, there is one total for the whole workspace.
-    by: NotRequired[list[str]]
-    per: Window
-    # Whether to count only steps that run without approval. If true, approved steps do not count against the budget.
-    autonomous: NotRequired[bool]
-    # Whether input values are compared exactly. By default, case, whitespace and Unicode forms are normalized, so `Ann
-    # ` and `ann` share a total.
-    exactKeys: NotRequired[bool]
-    # The IDs of policies. If there are any, only steps that one of them matches are counted.
-    matching: NotRequired[list[str]]
-
-# The highest risk tier that can be approved in Slack.
-SlackMaxRisk = Literal["none", "low", "medium", "high"]
 
 
 class Bundle(TypedDict):
     """A policy bundle. Its ID is the SHA-256 digest of its canonical JSON."""
 
-    # A Cedar schema in Cedar syntax. If empty, the schema included in this build is used.
-    schema: NotRequired[str]
-    # Cedar policies, keyed by file name.
-    policies: NotRequired[dict[str, str]]
-    # Named numeric thresholds that policies can compare values against.
-    thresholds: NotRequired[dict[str, int]]
-    trust: NotRequired[Trust]
-    # The inputs that policies can read as `context.inputs.<name>` and that budgets can count by. A skill's manifest
-    # maps the inputs of its actions to these names.
-    inputs: NotRequired[dict[str, InputType]]
-    # Inputs that this bundle locates itself, by name. Policies and budgets use them like those in `inputs`.
-    visible: NotRequired[dict[str, VisibleInput]]
-    # Labels to add to those in the manifest, by `skill.key` or `skill.key/action`.
-    labels: NotRequired[dict[str, list[str]]]
-    # Settings for the tasks that policies read as `context.task`.
-    tasks: NotRequired[TaskSettings]
-    # Budgets: counts and sums over a time window. Policies read them as `context.limits.<name>`.
-    limits: NotRequired[dict[str, Limit]]
     # The maximum number of simultaneous calls, by `skill.key` or `skill.key/action`. An action with its own entry does
     # not count toward its skill's limit.
     concurrency: NotRequired[dict[str, int]]
-    # The time zone for `context.time` and budgets, such as `Europe/Berlin`. Defaults to UTC.
-    timeZone: NotRequired[str]
+    # The rules that were written in the console, as `policy.prepare` records them. Policies cannot read it.
+    console: NotRequired[dict[str, Any]]
+    # The settings of `controlplane hook`. Policies cannot read them.
+    hook: NotRequired[HookSettings]
+    # The inputs that policies can read as `context.inputs.<name>` and that budgets can count by. A skill's manifest
+    # maps the inputs of its actions to these names.
+    inputs: NotRequired[dict[str, InputType]]
+    # Labels to add to those in the manifest, by `skill.key` or `skill.key/action`.
+    labels: NotRequired[dict[str, list[str]]]
+    # Budgets: counts and sums over a time window. Policies read them as `context.limits.<name>`.
+    limits: NotRequired[dict[str, Limit]]
+    # Cedar policies, keyed by file name.
+    policies: NotRequired[dict[str, str]]
+    # What a project file manages in this workspace. Policies cannot read it.
+    project: NotRequired[dict[str, Any]]
+    # A Cedar schema in Cedar syntax. If empty, the schema included in this build is used.
+    schema: NotRequired[str]
     # The highest risk tier that can be approved in Slack. Defaults to `medium`, so that high risk requires the console,
     # the CLI or the API.
     slackMaxRisk: NotRequired[SlackMaxRisk]
+    # Settings for the tasks that policies read as `context.task`.
+    tasks: NotRequired[TaskSettings]
+    # Named numeric thresholds that policies can compare values against.
+    thresholds: NotRequired[dict[str, int]]
+    # The time zone for `context.time` and budgets, such as `Europe/Berlin`. Defaults to UTC.
+    timeZone: NotRequired[str]
     # The tools in trial mode: `*`, `skill.key` or `skill.key/action`. Their calls below high risk run even if policy
     # requires approval.
     trial: NotRequired[list[str]]
-    # The settings of `controlplane hook`. Policies cannot read them.
-    hook: NotRequired[HookSettings]
-    # What a project file manages in this workspace. Policies cannot read it.
-    project: NotRequired[dict[str, Any]]
-    # The rules that were written in the console, as `policy.prepare` records them. Policies cannot read it.
-    console: NotRequired[dict[str, Any]]
+    trust: NotRequired[Trust]
+    # Inputs that this bundle locates itself, by name. Policies and budgets use them like those in `inputs`.
+    visible: NotRequired[dict[str, VisibleInput]]
 
 
 class PolicyActivateInput(TypedDict):
     """`controlPlane.policy.activate`: Activates a policy bundle. Not in the reference contract."""
 
-    bundle: Bundle
     # The acting principal. Specifying anyone other than the caller requires the `act-as` grant.
     activatedBy: NotRequired[str]
     # The hash of the bundle that this one replaces. If another is active, the request is rejected.
     basedOn: NotRequired[str]
+    bundle: Bundle
     # What the bundle changes, and why: one line for the policy history. It is kept permanently.
     message: NotRequired[str]
-
-# The result of an activation request.
-BundleStatus = Literal["activated", "refused"]
 
 
 class BundleFinding(TypedDict):
     """A validation error in a bundle."""
 
-    # A JSON pointer to the location in the bundle.
-    path: str
     code: str
     message: str
+    # A JSON pointer to the location in the bundle.
+    path: str
+
+# The result of an activation request.
+BundleStatus = Literal["activated", "refused"]
 
 
 class PolicyActivateOutput(TypedDict):
+    activatedAt: str
+    findings: list[BundleFinding]
     # The SHA-256 digest of the bundle's canonical JSON.
     hash: str
-    status: BundleStatus
-    findings: list[BundleFinding]
-    activatedAt: str
     # An opaque log position. Pass it back unchanged; do not parse or compare it.
     position: NotRequired[str]
+    status: BundleStatus
 
 
 class PolicyCheckInput(TypedDict):
@@ -2998,178 +3001,181 @@ class PolicyCheckInput(TypedDict):
     tests: NotRequired[str]
 
 
+class TestResult(TypedDict):
+    # The verdict on each step, with its reasons.
+    details: list[str]
+    # Empty if the case passed.
+    failures: list[str]
+    name: str
+
+
 class LocatedFinding(TypedDict):
     code: str
+    # The name of the policy file.
+    file: NotRequired[str]
+    hint: NotRequired[str]
+    # The line in `file`, starting at 1.
+    line: NotRequired[int]
     message: str
     # A JSON pointer to the location in the bundle.
     path: str
-    # The name of the policy file.
-    file: NotRequired[str]
-    # The line in `file`, starting at 1.
-    line: NotRequired[int]
-    hint: NotRequired[str]
-
-
-class TestResult(TypedDict):
-    name: str
-    # Empty if the case passed.
-    failures: list[str]
-    # The verdict on each step, with its reasons.
-    details: list[str]
 
 
 class PolicyCheckOutput(TypedDict):
+    cases: NotRequired[list[TestResult]]
     # The reasons why the bundle would be rejected. If there are any, no tests run.
     findings: list[LocatedFinding]
-    # Probable mistakes that do not prevent activation.
-    warnings: list[str]
     hash: NotRequired[str]
-    cases: NotRequired[list[TestResult]]
-    # The rules that no case exercises.
-    untestedRules: NotRequired[list[str]]
     # An opaque log position. Pass it back unchanged; do not parse or compare it.
     position: NotRequired[str]
+    # The rules that no case exercises.
+    untestedRules: NotRequired[list[str]]
+    # Probable mistakes that do not prevent activation.
+    warnings: list[str]
 
 
 class PolicyExplainInput(TypedDict):
     """`controlPlane.policy.explain`: Explains the latest verdict on a plan or step."""
 
+    # The minimum log position that the response must reflect.
+    atLeast: NotRequired[str]
     executionId: str
     # The step to explain. If omitted, the whole plan is explained.
     stepId: NotRequired[str]
-    # The minimum log position that the response must reflect.
-    atLeast: NotRequired[str]
-
-
-class DecidingPolicy(TypedDict):
-    id: str
-    # The policy's effect: `permit` or `forbid`.
-    effect: NotRequired[str]
-    # The bundle file that contains the policy.
-    file: NotRequired[str]
-    # The steps whose verdict the policy determined.
-    steps: NotRequired[list[str]]
-    # The policy's Cedar source.
-    text: NotRequired[str]
-    annotations: NotRequired[dict[str, str]]
 
 Deputy = TypedDict("Deputy", {
-    "who": "Eligible",
+    "afterPercent": "NotRequired[int]",
     "from": "NotRequired[str]",
     "until": "NotRequired[str]",
-    "afterPercent": "NotRequired[int]",
+    "who": "Eligible",
 })
 
 
 class ApprovalRule(TypedDict):
     """The approvals that a blocked step needs before it can run."""
 
-    # The number of distinct approvers required, at least 1. The requester never counts as one.
-    quorum: int
+    # Additional approvers, each eligible for a limited period.
+    deputies: NotRequired[list[Deputy]]
+    # Whether an approver may approve their own correction of the step. It never applies to high-risk steps.
+    editAndApprove: NotRequired[bool]
     # The eligible approvers. A voter must match at least one entry. Never empty.
     eligible: list[Eligible]
     expiresAfterMs: int
     # Whether a vote must include the plan's hash.
     planHashRequired: bool
-    # Additional approvers, each eligible for a limited period.
-    deputies: NotRequired[list[Deputy]]
-    # Whether an approver may approve their own correction of the step. It never applies to high-risk steps.
-    editAndApprove: NotRequired[bool]
+    # The number of distinct approvers required, at least 1. The requester never counts as one.
+    quorum: int
+
+
+class DecidingPolicy(TypedDict):
+    annotations: NotRequired[dict[str, str]]
+    # The policy's effect: `permit` or `forbid`.
+    effect: NotRequired[str]
+    # The bundle file that contains the policy.
+    file: NotRequired[str]
+    id: str
+    # The steps whose verdict the policy determined.
+    steps: NotRequired[list[str]]
+    # The policy's Cedar source.
+    text: NotRequired[str]
 
 
 class Reevaluation(TypedDict):
     """The result of checking that the same policy and facts still produce the same verdict."""
 
-    # Whether the result is unchanged. Omitted if this cannot be determined; see `reason`.
-    same: NotRequired[bool]
-    # The new verdict, if it differs.
-    verdict: NotRequired[Verdict]
-    riskTier: NotRequired[RiskTier]
-    # The steps whose verdict differs.
-    steps: NotRequired[list[str]]
     # The version of the policy engine used for the re-evaluation.
     engineVersion: NotRequired[str]
     # The reason the result could not be determined.
     reason: NotRequired[str]
+    riskTier: NotRequired[RiskTier]
+    # Whether the result is unchanged. Omitted if this cannot be determined; see `reason`.
+    same: NotRequired[bool]
+    # The steps whose verdict differs.
+    steps: NotRequired[list[str]]
+    # The new verdict, if it differs.
+    verdict: NotRequired[Verdict]
 
 
 class PolicyExplainOutput(TypedDict):
-    verdict: Verdict
-    riskTier: RiskTier
-    # The hash of the bundle, or `none` if no policy was active, in which case the plan is blocked.
-    policyVersion: str
-    reasons: NotRequired[list[str]]
-    stepId: NotRequired[str]
-    # The policies that determined the verdict.
-    policies: NotRequired[list[DecidingPolicy]]
-    # The facts that the policies evaluated.
-    facts: NotRequired[dict[str, Any]]
     # The approval rule for each step that requires approval.
     approvals: NotRequired[dict[str, ApprovalRule]]
-    # The result of re-evaluating the recorded facts against the recorded policy now.
-    reevaluation: NotRequired[Reevaluation]
-    # The version of the policy engine that produced the verdict.
-    engineVersion: NotRequired[str]
     # The log position of the catalog (installed skills and active policy) that the verdict was based on.
     catalogue: NotRequired[int]
+    # The version of the policy engine that produced the verdict.
+    engineVersion: NotRequired[str]
+    # The facts that the policies evaluated.
+    facts: NotRequired[dict[str, Any]]
+    # The policies that determined the verdict.
+    policies: NotRequired[list[DecidingPolicy]]
+    # The hash of the bundle, or `none` if no policy was active, in which case the plan is blocked.
+    policyVersion: str
     # An opaque log position. Pass it back unchanged; do not parse or compare it.
     position: NotRequired[str]
+    reasons: NotRequired[list[str]]
+    # The result of re-evaluating the recorded facts against the recorded policy now.
+    reevaluation: NotRequired[Reevaluation]
+    riskTier: RiskTier
+    stepId: NotRequired[str]
+    verdict: Verdict
 
 
 class PolicyGetInput(TypedDict):
     """`controlPlane.policy.get`: Returns a bundle as it was submitted. Not in the reference contract."""
 
-    # The hash of the bundle. Defaults to the active bundle.
-    hash: NotRequired[str]
     # The minimum log position that the response must reflect.
     atLeast: NotRequired[str]
+    # The hash of the bundle. Defaults to the active bundle.
+    hash: NotRequired[str]
 
 # The status of a bundle.
 BundleState = Literal["active", "refused", "requested", "replaced"]
 
 
 class BundleSummary(TypedDict):
-    # The SHA-256 digest of the bundle's canonical JSON.
-    hash: str
-    status: BundleState
-    requestedAt: str
-    requestedBy: str
     # The time the verifier accepted or rejected the bundle. An accepted bundle became active at this time.
     answeredAt: NotRequired[str]
-    # The time another bundle replaced this one.
-    replacedAt: NotRequired[str]
+    # The SHA-256 digest of the bundle's canonical JSON.
+    hash: str
     # The message of the request.
     message: NotRequired[str]
+    # The time another bundle replaced this one.
+    replacedAt: NotRequired[str]
+    requestedAt: str
+    requestedBy: str
+    status: BundleState
 
 
 class PolicyGetOutput(TypedDict):
-    summary: BundleSummary
     bundle: Bundle
     # The reasons the bundle was rejected.
     findings: list[BundleFinding]
     # An opaque log position. Pass it back unchanged; do not parse or compare it.
     position: NotRequired[str]
+    summary: BundleSummary
 
 
 class PolicyListInput(TypedDict):
     """`controlPlane.policy.list`: Lists bundle activation requests, newest first, with the requester and the period in
     which each bundle was active. A bundle appears once per request. Not in the reference contract."""
 
-    limit: NotRequired[int]
-    # The `nextCursor` from the previous response.
-    cursor: NotRequired[str]
     # The minimum log position that the response must reflect.
     atLeast: NotRequired[str]
+    # The `nextCursor` from the previous response.
+    cursor: NotRequired[str]
+    limit: NotRequired[int]
 
 
 class PolicyListOutput(TypedDict):
     items: list[BundleSummary]
-    # The total number of matching items, regardless of `limit`.
-    total: int
     # The cursor for the next page. Omitted on the last page.
     nextCursor: NotRequired[str]
     # An opaque log position. Pass it back unchanged; do not parse or compare it.
     position: NotRequired[str]
+    # The total number of matching items, regardless of `limit`.
+    total: int
+
+# A string. A number or a boolean needs no quotes.
+ScalarText = str | int | bool
 
 RuleAccess = Literal["reads", "writes"]
 
@@ -3178,61 +3184,58 @@ InputValue = bool | int | str
 
 
 class RuleTests(TypedDict):
-    # A path that is one of these folders, or inside one.
-    under: NotRequired[str | list[str]]
     # A URL or an email address in one of these domains, or in a subdomain.
     domain: NotRequired[str | list[str]]
-    startsWith: NotRequired[str | list[str]]
-    # The smallest number that matches, such as 5 or 0.25. The argument may also be a string that contains a number.
-    min: NotRequired[float]
     # The largest number that matches.
     max: NotRequired[float]
+    # The smallest number that matches, such as 5 or 0.25. The argument may also be a string that contains a number.
+    min: NotRequired[float]
+    startsWith: NotRequired[str | list[str]]
+    # A path that is one of these folders, or inside one.
+    under: NotRequired[str | list[str]]
 
 # A value, a list of values, or tests. An argument that is absent does not match.
 RuleCondition = InputValue | list[InputValue] | RuleTests
-
-# A string. A number or a boolean needs no quotes.
-ScalarText = str | int | bool
 
 
 class Rule(TypedDict):
     """A rule. Set one of `allow`, `ask` and `deny` to tools such as `files/write_file`, `files/read_*` or `"*"`. All
     other conditions must hold too."""
 
+    # The agents or people that make the call.
+    agent: NotRequired[str | list[str]]
     # Runs the calls automatically.
     allow: NotRequired[str | list[str]]
+    # `up to 50 EUR`, or `over 50 EUR`, which also matches other currencies and unknown amounts.
+    amount: NotRequired[ScalarText]
+    # For `ask`: the teams and people who decide. The default is any approver.
+    approvers: NotRequired[str | list[str]]
     # Requires approval.
     ask: NotRequired[str | list[str]]
     deny: NotRequired[str | list[str]]
-    # Matches only the tools that read, or only all others.
-    only: NotRequired[RuleAccess]
-    # Conditions by argument. `body.country` is a nested argument.
-    when: NotRequired[dict[str, RuleCondition]]
-    # `up to 50 EUR`, or `over 50 EUR`, which also matches other currencies and unknown amounts.
-    amount: NotRequired[ScalarText]
-    # The agents or people that make the call.
-    agent: NotRequired[str | list[str]]
-    # The end users that the agent acts for.
-    user: NotRequired[str | list[str]]
     # For `allow`: `20 per hour`, `500 EUR per day` or `5 per month per agent`. Further calls do not match.
     limit: NotRequired[ScalarText]
-    # For `ask`: the teams and people who decide. The default is any approver.
-    approvers: NotRequired[str | list[str]]
+    # Matches only the tools that read, or only all others.
+    only: NotRequired[RuleAccess]
     # For `ask`: the number of approvers who must agree.
     quorum: NotRequired[int]
     # The explanation that agents and approvers see.
     reason: NotRequired[str]
+    # The end users that the agent acts for.
+    user: NotRequired[str | list[str]]
+    # Conditions by argument. `body.country` is a nested argument.
+    when: NotRequired[dict[str, RuleCondition]]
 
 
 class PolicyPrepareInput(TypedDict):
     """`controlPlane.policy.prepare`: Returns the active bundle with other rules, or rolled back to an earlier version.
     Nothing is stored: pass the result to `policy.simulate` and `policy.activate`. Not in the reference contract."""
 
+    # The hash of a bundle to roll back to. The trusted publishers, and what a project file manages, are kept.
+    restore: NotRequired[str]
     # Replaces the rules that were written in the console. They have the format of a project file's rules, but paths
     # must be absolute, and variables are not expanded. Specify either this or `restore`.
     rules: NotRequired[list[Rule]]
-    # The hash of a bundle to roll back to. The trusted publishers, and what a project file manages, are kept.
-    restore: NotRequired[str]
 
 
 class RuleNote(TypedDict):
@@ -3247,21 +3250,21 @@ KeptPart = Literal["trust", "project"]
 class PolicyPrepareOutput(TypedDict):
     # The hash of the active bundle, for `policy.activate`.
     basedOn: str
+    # Omitted if there are errors.
+    bundle: NotRequired[Bundle]
     # The reasons why there is no bundle.
     errors: list[RuleNote]
-    # Probable mistakes, such as a rule that has no effect.
-    warnings: list[RuleNote]
-    # The tools with calls that would start to run automatically, with an example if only some would.
-    newlyAutomatic: list[str]
+    # The parts of the active bundle that are kept, although the restored one differs in them.
+    kept: list[KeptPart]
     # The high-risk tools whose risk would be lowered for the first time. Outside development, a second administrator
     # must activate the same bundle.
     loweredRisks: list[str]
-    # The parts of the active bundle that are kept, although the restored one differs in them.
-    kept: list[KeptPart]
-    # Omitted if there are errors.
-    bundle: NotRequired[Bundle]
+    # The tools with calls that would start to run automatically, with an example if only some would.
+    newlyAutomatic: list[str]
     # An opaque log position. Pass it back unchanged; do not parse or compare it.
     position: NotRequired[str]
+    # Probable mistakes, such as a rule that has no effect.
+    warnings: list[RuleNote]
 
 
 class PolicySimulateInput(TypedDict):
@@ -3269,80 +3272,80 @@ class PolicySimulateInput(TypedDict):
     recorded with their verdicts. Budget usage is computed from the recorded steps, as that bundle would have counted
     them. This is a dry run: it affects no decisions and stores nothing. Not in the reference contract."""
 
+    # The minimum log position that the response must reflect.
+    atLeast: NotRequired[str]
     bundle: Bundle
-    # Simulates only this execution.
-    executionId: NotRequired[str]
-    # Simulates only executions whose plan uses this skill.
-    skillKey: NotRequired[str]
     # Simulates only executions created at or after this time.
     createdFrom: NotRequired[str]
     # Simulates only executions created before this time.
     createdTo: NotRequired[str]
-    # The maximum number of executions to examine. Fewer are examined if the simulation takes too long.
-    limit: NotRequired[int]
     # The `nextCursor` from the previous response. Use the same bundle and filters.
     cursor: NotRequired[str]
-    # The minimum log position that the response must reflect.
-    atLeast: NotRequired[str]
+    # Simulates only this execution.
+    executionId: NotRequired[str]
+    # The maximum number of executions to examine. Fewer are examined if the simulation takes too long.
+    limit: NotRequired[int]
+    # Simulates only executions whose plan uses this skill.
+    skillKey: NotRequired[str]
 
 # How a different bundle would change a verdict.
 Change = Literal["stricter", "looser"]
 
 
 class Ruling(TypedDict):
-    verdict: Verdict
     riskTier: RiskTier
+    verdict: Verdict
 
 
 class StepVerdict(TypedDict):
     """The policy verdict for one step."""
 
-    verdict: Verdict
-    tier: RiskTier
-    reasons: list[str]
-    # The IDs of the policies that determined the verdict, sorted.
-    policyIds: list[str]
     approval: NotRequired[ApprovalRule]
+    # Present if the step must wait, and policy accepts the end user's answer as well as an approval.
+    confirmable: NotRequired[ConfirmationChannel]
+    # Present if the end user's confirmation replaces the approval that policy requires.
+    confirmation: NotRequired[ConfirmationMethod]
+    # The IDs of the policies that deny the step even with approval. Like `reasons`, they only explain the verdict.
+    deniedBy: NotRequired[list[str]]
     # Whether the verdict is provisional. The step is re-evaluated before it starts, because its inputs depend on
     # outputs or its policies read the time or a budget.
     dynamic: bool
-    # Whether a standing approval can neither cover the step nor result from its votes, because a deciding policy reads
-    # a budget or an input is unreadable. Set only for steps in a task.
-    excludesStanding: NotRequired[bool]
     # Whether the step is a batch item that needs its own approval, because its task found a repeated call or a value of
     # untrusted origin.
     excludesBatch: NotRequired[bool]
+    # Whether a standing approval can neither cover the step nor result from its votes, because a deciding policy reads
+    # a budget or an input is unreadable. Set only for steps in a task.
+    excludesStanding: NotRequired[bool]
     # The IDs of the policies that lowered the declared risk of this call before it was evaluated.
     loweredBy: NotRequired[list[str]]
+    # The IDs of the policies that determined the verdict, sorted.
+    policyIds: list[str]
+    reasons: list[str]
+    tier: RiskTier
+    verdict: Verdict
     # The approval that the step would require without trial mode.
     waived: NotRequired[ApprovalRule]
-    # Present if the end user's confirmation replaces the approval that policy requires.
-    confirmation: NotRequired[ConfirmationMethod]
-    # Present if the step must wait, and policy accepts the end user's answer as well as an approval.
-    confirmable: NotRequired[ConfirmationChannel]
-    # The IDs of the policies that deny the step even with approval. Like `reasons`, they only explain the verdict.
-    deniedBy: NotRequired[list[str]]
 
 
 class ChangedStep(TypedDict):
     """A step's recorded and simulated verdicts. If the step was re-evaluated, the later verdict is used."""
 
-    was: StepVerdict
-    now: StepVerdict
     # The call and its actual outcome, in plain words.
     call: NotRequired[CallSummary]
+    now: StepVerdict
+    was: StepVerdict
 
 
 class ChangedVerdict(TypedDict):
-    executionId: str
-    createdAt: str
     # The direction of the change. It is `looser` if any step's verdict is looser.
     change: Change
-    # The recorded verdict, which is that of the strictest step.
-    was: Ruling
+    createdAt: str
+    executionId: str
     now: Ruling
     # The steps whose verdict would change.
     steps: dict[str, ChangedStep]
+    # The recorded verdict, which is that of the strictest step.
+    was: Ruling
 
 
 class NotJudged(TypedDict):
@@ -3351,22 +3354,22 @@ class NotJudged(TypedDict):
 
 
 class PolicySimulateOutput(TypedDict):
+    # The executions whose verdict would change.
+    changed: list[ChangedVerdict]
     # The SHA-256 digest of the bundle's canonical JSON.
     hash: str
     # The number of executions that were re-evaluated.
     judged: int
+    # The cursor for older executions. Omitted if there are none.
+    nextCursor: NotRequired[str]
+    # The executions that have a verdict but could not be re-evaluated.
+    notJudged: list[NotJudged]
+    # An opaque log position. Pass it back unchanged; do not parse or compare it.
+    position: NotRequired[str]
     # The number of re-evaluated executions whose result is provisional. They have steps whose inputs were never known,
     # because they depend on steps that did not run. Such steps could receive a stricter verdict when re-evaluated
     # before they start.
     provisional: int
-    # The executions whose verdict would change.
-    changed: list[ChangedVerdict]
-    # The executions that have a verdict but could not be re-evaluated.
-    notJudged: list[NotJudged]
-    # The cursor for older executions. Omitted if there are none.
-    nextCursor: NotRequired[str]
-    # An opaque log position. Pass it back unchanged; do not parse or compare it.
-    position: NotRequired[str]
 
 Role = Literal[
     "viewer", "submitter", "agent", "agent-host", "planner", "worker", "approver", "operator", "auditor", "admin",
@@ -3378,14 +3381,14 @@ class PrincipalAddInput(TypedDict):
     """`controlPlane.principal.add`: Adds a principal and issues its first token. A reused ID inherits nothing from the
     revoked principal. Not in the reference contract."""
 
-    principalId: str
-    type: ActorType
-    # For an agent, the default is `agent`, which also replaces `submitter`.
-    roles: NotRequired[list[Role]]
     # Individual grants, such as `act-as`, or custom ones that only policies use, such as `team.finance`.
     grants: NotRequired[list[str]]
     # The time from which the token is rejected. Defaults to the end of the caller's access, and cannot be later.
     notAfter: NotRequired[str]
+    principalId: str
+    # For an agent, the default is `agent`, which also replaces `submitter`.
+    roles: NotRequired[list[Role]]
+    type: ActorType
 
 # Where a principal is defined.
 PrincipalSource = Literal["api", "file", "provider"]
@@ -3397,60 +3400,60 @@ class TokenSummary(TypedDict):
 
 
 class PrincipalSummary(TypedDict):
-    id: str
-    source: PrincipalSource
-    roles: list[str]
+    addedAt: NotRequired[str]
     # The grants that were assigned individually.
     grants: list[str]
+    id: str
+    # How often this ID has been revoked, including earlier principals that had it. Absent if never.
+    revocations: NotRequired[int]
+    # Present if the principal is revoked.
+    revokedAt: NotRequired[str]
+    roles: list[str]
+    source: PrincipalSource
     # The principal's tokens, earliest expiry first.
     tokens: list[TokenSummary]
     # Absent for a user of an identity provider.
     type: NotRequired[ActorType]
-    addedAt: NotRequired[str]
-    # Present if the principal is revoked.
-    revokedAt: NotRequired[str]
-    # How often this ID has been revoked, including earlier principals that had it. Absent if never.
-    revocations: NotRequired[int]
     # Identifies these roles and grants in `basedOn`.
     version: NotRequired[str]
 
 
 class PrincipalAddOutput(TypedDict):
+    # An opaque log position. Pass it back unchanged; do not parse or compare it.
+    position: NotRequired[str]
     principal: PrincipalSummary
     # The bearer token. It is not stored, and cannot be retrieved again.
     token: str
-    # An opaque log position. Pass it back unchanged; do not parse or compare it.
-    position: NotRequired[str]
 
 
 class PrincipalChangeInput(TypedDict):
     """`controlPlane.principal.change`: Replaces a principal's roles, its individual grants, or both. Its tokens remain
     valid. Unused votes that depended on a removed grant lapse. Not in the reference contract."""
 
+    # The principal's `version` that this change replaces. If it has changed, the request is rejected.
+    basedOn: NotRequired[str]
+    # The new individual grants. If omitted, they are unchanged.
+    grants: NotRequired[list[str]]
     principalId: str
     # The new roles. If omitted, they are unchanged.
     roles: NotRequired[list[Role]]
-    # The new individual grants. If omitted, they are unchanged.
-    grants: NotRequired[list[str]]
-    # The principal's `version` that this change replaces. If it has changed, the request is rejected.
-    basedOn: NotRequired[str]
 
 
 class PrincipalChangeOutput(TypedDict):
-    principal: PrincipalSummary
     # False if the principal was already in the requested state.
     changed: bool
     # An opaque log position. Pass it back unchanged; do not parse or compare it.
     position: NotRequired[str]
+    principal: PrincipalSummary
 
 
 class PrincipalGetInput(TypedDict):
     """`controlPlane.principal.get`: Returns a principal and the work in progress that revoking it would affect. Not in
     the reference contract."""
 
-    principalId: str
     # An opaque log position. Pass it back unchanged; do not parse or compare it.
     atLeast: NotRequired[str]
+    principalId: str
 
 
 class OpenVote(TypedDict):
@@ -3461,42 +3464,42 @@ class OpenVote(TypedDict):
 class Work(TypedDict):
     """A principal's work in progress. Each list contains at most 100 items."""
 
+    executionCount: int
     # The unfinished executions that the principal requested.
     executions: list[str]
-    executionCount: int
-    # The principal's votes on steps that have not started, whether or not the quorum has been reached.
-    votes: list[OpenVote]
-    voteCount: int
+    quorumCount: int
     # The open approval requests that too few other approvers can vote on.
     quorums: list[OpenVote]
-    quorumCount: int
+    scheduleCount: int
     # The enabled schedules that the principal owns.
     schedules: list[str]
-    scheduleCount: int
+    voteCount: int
+    # The principal's votes on steps that have not started, whether or not the quorum has been reached.
+    votes: list[OpenVote]
 
 
 class PrincipalGetOutput(TypedDict):
-    principal: PrincipalSummary
-    work: Work
     # An opaque log position. Pass it back unchanged; do not parse or compare it.
     position: NotRequired[str]
+    principal: PrincipalSummary
+    work: Work
 
 
 class PrincipalListInput(TypedDict):
     """`controlPlane.principal.list`: Lists principals, ordered by ID. Users of an identity provider are listed only if
     they were revoked or reinstated. Not in the reference contract."""
 
+    cursor: NotRequired[str]
     includeRevoked: NotRequired[bool]
     limit: NotRequired[int]
-    cursor: NotRequired[str]
 
 
 class PrincipalListOutput(TypedDict):
     items: list[PrincipalSummary]
-    total: int
     nextCursor: NotRequired[str]
     # An opaque log position. Pass it back unchanged; do not parse or compare it.
     position: NotRequired[str]
+    total: int
 
 
 class PrincipalReinstateInput(TypedDict):
@@ -3507,11 +3510,11 @@ class PrincipalReinstateInput(TypedDict):
 
 
 class PrincipalReinstateOutput(TypedDict):
-    principal: PrincipalSummary
     # False if the principal was already in the requested state.
     changed: bool
     # An opaque log position. Pass it back unchanged; do not parse or compare it.
     position: NotRequired[str]
+    principal: PrincipalSummary
 
 
 class PrincipalRevokeInput(TypedDict):
@@ -3525,30 +3528,30 @@ class PrincipalRevokeInput(TypedDict):
 
 
 class PrincipalRevokeOutput(TypedDict):
-    principal: PrincipalSummary
     # False if the principal was already in the requested state.
     changed: bool
     # An opaque log position. Pass it back unchanged; do not parse or compare it.
     position: NotRequired[str]
+    principal: PrincipalSummary
 
 
 class PrincipalRotateInput(TypedDict):
     """`controlPlane.principal.rotate`: Issues a new token. Earlier tokens expire after an overlap period. Not in the
     reference contract."""
 
-    principalId: str
-    # How long earlier tokens remain valid. Defaults to 60. Use 0 to revoke them immediately.
-    overlapMinutes: NotRequired[int]
     # The time from which the new token is rejected. Defaults to the latest expiry of the earlier tokens.
     notAfter: NotRequired[str]
+    # How long earlier tokens remain valid. Defaults to 60. Use 0 to revoke them immediately.
+    overlapMinutes: NotRequired[int]
+    principalId: str
 
 
 class PrincipalRotateOutput(TypedDict):
+    # An opaque log position. Pass it back unchanged; do not parse or compare it.
+    position: NotRequired[str]
     principal: PrincipalSummary
     # The bearer token. It is not stored, and cannot be retrieved again.
     token: str
-    # An opaque log position. Pass it back unchanged; do not parse or compare it.
-    position: NotRequired[str]
 
 # `controlPlane.retention.get`: Returns the retention period and the legal holds. Not in the reference contract.
 RetentionGetInput = dict[str, Any]
@@ -3557,20 +3560,20 @@ RetentionGetInput = dict[str, Any]
 class PlacedLegalHold(TypedDict):
     """Prevents the erasure of executions and tasks. A hold that lists none covers the whole workspace."""
 
-    name: str
     executionIds: list[str]
-    taskIds: list[str]
-    placedBy: str
+    name: str
     placedAt: str
+    placedBy: str
     reason: NotRequired[str]
+    taskIds: list[str]
 
 
 class RetentionGetOutput(TypedDict):
-    legalHolds: list[PlacedLegalHold]
     # Omitted if everything is kept.
     keepMs: NotRequired[int]
     # When data of this workspace was last erased.
     lastErasedAt: NotRequired[str]
+    legalHolds: list[PlacedLegalHold]
     # An opaque log position. Pass it back unchanged; do not parse or compare it.
     position: NotRequired[str]
 
@@ -3579,19 +3582,19 @@ class RetentionHoldInput(TypedDict):
     """`controlPlane.retention.hold`: Places a legal hold, or extends the one with this name. Without IDs, it covers the
     whole workspace. Not in the reference contract."""
 
-    name: str
     executionIds: NotRequired[list[str]]
+    name: str
+    reason: NotRequired[str]
     # Opened tasks, with all of their executions.
     taskIds: NotRequired[list[str]]
-    reason: NotRequired[str]
 
 
 class RetentionHoldOutput(TypedDict):
-    legalHolds: list[PlacedLegalHold]
     # Omitted if everything is kept.
     keepMs: NotRequired[int]
     # When data of this workspace was last erased.
     lastErasedAt: NotRequired[str]
+    legalHolds: list[PlacedLegalHold]
     # An opaque log position. Pass it back unchanged; do not parse or compare it.
     position: NotRequired[str]
 
@@ -3604,11 +3607,11 @@ class RetentionReleaseInput(TypedDict):
 
 
 class RetentionReleaseOutput(TypedDict):
-    legalHolds: list[PlacedLegalHold]
     # Omitted if everything is kept.
     keepMs: NotRequired[int]
     # When data of this workspace was last erased.
     lastErasedAt: NotRequired[str]
+    legalHolds: list[PlacedLegalHold]
     # An opaque log position. Pass it back unchanged; do not parse or compare it.
     position: NotRequired[str]
 
@@ -3623,11 +3626,11 @@ class RetentionSetInput(TypedDict):
 
 
 class RetentionSetOutput(TypedDict):
-    legalHolds: list[PlacedLegalHold]
     # Omitted if everything is kept.
     keepMs: NotRequired[int]
     # When data of this workspace was last erased.
     lastErasedAt: NotRequired[str]
+    legalHolds: list[PlacedLegalHold]
     # An opaque log position. Pass it back unchanged; do not parse or compare it.
     position: NotRequired[str]
 
@@ -3639,154 +3642,141 @@ class ScheduleCreateInput(TypedDict):
     """`controlPlane.schedule.create`: Creates a schedule that submits an intent at the specified times on behalf of the
     caller. If an identical schedule exists, it is left unchanged. Not in the reference contract."""
 
-    scheduleId: str
+    # The catch-up window in milliseconds: how late a missed run may still be submitted. Defaults to one day.
+    catchUpMs: NotRequired[int]
     # A cron expression with five fields (minute, hour, day of month, month, day of week), or a shortcut such as
     # `@daily`.
     cron: str
+    # The time limit for each run, in milliseconds. A run that exceeds it fails with `DEADLINE_EXCEEDED`.
+    deadlineAfterMs: NotRequired[int]
+    # A plan draft. If omitted, a playbook or an external planner provides the draft. The combined size of `draft` and
+    # `metadata` is limited to 64 KiB.
+    draft: NotRequired[dict[str, Any]]
+    # Additional data. Set `playbook` and `params` to use a playbook of an installed skill.
+    metadata: NotRequired[dict[str, Any]]
+    mode: NotRequired[Mode]
+    # Whether to skip a run while an earlier one is still in progress. Defaults to `skip`.
+    overlap: NotRequired[Overlap]
+    # Whether to replace an existing schedule with this ID. Also requires the `schedule.disable` grant.
+    replace: NotRequired[bool]
+    scheduleId: str
+    start: NotRequired[Start]
     # The text of the intent submitted for each run, up to 64 KiB in UTF-8.
     text: str
     # The time zone of the cron expression, such as `Europe/Berlin`. Defaults to `UTC`.
     timeZone: NotRequired[str]
-    # Additional data. Set `playbook` and `params` to use a playbook of an installed skill.
-    metadata: NotRequired[dict[str, Any]]
-    # A plan draft. If omitted, a playbook or an external planner provides the draft. The combined size of `draft` and
-    # `metadata` is limited to 64 KiB.
-    draft: NotRequired[dict[str, Any]]
-    start: NotRequired[Start]
-    mode: NotRequired[Mode]
-    # The time limit for each run, in milliseconds. A run that exceeds it fails with `DEADLINE_EXCEEDED`.
-    deadlineAfterMs: NotRequired[int]
-    # Whether to skip a run while an earlier one is still in progress. Defaults to `skip`.
-    overlap: NotRequired[Overlap]
-    # The catch-up window in milliseconds: how late a missed run may still be submitted. Defaults to one day.
-    catchUpMs: NotRequired[int]
-    # Whether to replace an existing schedule with this ID. Also requires the `schedule.disable` grant.
-    replace: NotRequired[bool]
 
 
 class LastRun(TypedDict):
-    executionId: str
     # The time the run was scheduled for.
     at: str
-    status: Status
+    executionId: str
     # True if a step has an unknown outcome.
     mayHaveBeenDone: NotRequired[bool]
+    status: Status
 
 
 class ScheduleSummary(TypedDict):
-    scheduleId: str
-    cron: str
-    timeZone: str
-    text: str
-    # The principal that created the schedule. Its intents are submitted on behalf of this principal.
-    owner: str
-    createdAt: str
-    start: Start
-    mode: Mode
-    overlap: Overlap
     catchUpMs: int
-    # The upcoming run times. Empty if the schedule is disabled or its owner has been revoked.
-    next: list[str]
+    createdAt: str
+    cron: str
     deadlineAfterMs: NotRequired[int]
+    disabledAt: NotRequired[str]
+    disabledBecause: NotRequired[str]
+    disabledBy: NotRequired[str]
+    draft: NotRequired[dict[str, Any]]
     # The most recent run that was not skipped.
     lastRun: NotRequired[LastRun]
-    disabledAt: NotRequired[str]
-    disabledBy: NotRequired[str]
-    disabledBecause: NotRequired[str]
+    metadata: NotRequired[dict[str, Any]]
+    mode: Mode
+    # The upcoming run times. Empty if the schedule is disabled or its owner has been revoked.
+    next: list[str]
+    overlap: Overlap
+    # The principal that created the schedule. Its intents are submitted on behalf of this principal.
+    owner: str
     # True if the owner has been revoked. Runs are skipped until the schedule is replaced.
     ownerRevoked: NotRequired[bool]
-    metadata: NotRequired[dict[str, Any]]
-    draft: NotRequired[dict[str, Any]]
+    scheduleId: str
+    start: Start
+    text: str
+    timeZone: str
 
 
 class ScheduleCreateOutput(TypedDict):
-    schedule: ScheduleSummary
     # Whether this request created the schedule. False if it already existed.
     created: bool
     # An opaque log position. Pass it back unchanged; do not parse or compare it.
     position: NotRequired[str]
+    schedule: ScheduleSummary
 
 
 class ScheduleDisableInput(TypedDict):
     """`controlPlane.schedule.disable`: Disables a schedule so that it submits no more intents. Executions in progress
     continue. Not in the reference contract."""
 
-    scheduleId: str
     reason: NotRequired[str]
+    scheduleId: str
 
 
 class ScheduleDisableOutput(TypedDict):
-    scheduleId: str
     disabledAt: str
     # An opaque log position. Pass it back unchanged; do not parse or compare it.
     position: NotRequired[str]
+    scheduleId: str
 
 
 class ScheduleListInput(TypedDict):
     """`controlPlane.schedule.list`: Lists schedules, ordered by ID, with their upcoming run times and last run. Not in
     the reference contract."""
 
-    # Returns only this schedule, even if it is disabled.
-    scheduleId: NotRequired[str]
+    # The minimum log position that the response must reflect.
+    atLeast: NotRequired[str]
+    # The `nextCursor` from the previous response. Use the same filters.
+    cursor: NotRequired[str]
     # Whether to include disabled schedules.
     includeDisabled: NotRequired[bool]
     # Whether to include drafts and metadata. Also requires the `trace.payloads` grant, except for the caller's own
     # schedules.
     includePayloads: NotRequired[bool]
     limit: NotRequired[int]
-    # The `nextCursor` from the previous response. Use the same filters.
-    cursor: NotRequired[str]
-    # The minimum log position that the response must reflect.
-    atLeast: NotRequired[str]
+    # Returns only this schedule, even if it is disabled.
+    scheduleId: NotRequired[str]
 
 
 class ScheduleListOutput(TypedDict):
     items: list[ScheduleSummary]
-    total: int
     nextCursor: NotRequired[str]
     # An opaque log position. Pass it back unchanged; do not parse or compare it.
     position: NotRequired[str]
+    total: int
 
 
 class SkillDisableInput(TypedDict):
     """`controlPlane.skill.disable`: Disables a skill so that no new work starts with it."""
 
-    skillKey: str
     # The acting principal. Specifying anyone other than the caller requires the `act-as` grant.
     disabledBy: str
+    reason: NotRequired[str]
+    skillKey: str
     # The version to disable. If omitted, all versions are disabled.
     version: NotRequired[str]
-    reason: NotRequired[str]
 
 # The status of a skill version.
 SkillStatus = Literal["installed", "rejected", "disabled", "requested"]
 
 
 class SkillDisableOutput(TypedDict):
-    skillKey: str
-    status: SkillStatus
     disabledAt: str
-    version: NotRequired[str]
     # An opaque log position. Pass it back unchanged; do not parse or compare it.
     position: NotRequired[str]
-
-
-class ManifestSkill(TypedDict):
-    key: str
-    version: str
-    # The entry point that runs the skill: `nats:<name>`, `caller` or `builtin:<name>`.
-    entryPoint: str
-
-
-class ManifestPublisher(TypedDict):
-    id: str
-    provenance: str
-    repositoryUrl: NotRequired[str]
+    skillKey: str
+    status: SkillStatus
+    version: NotRequired[str]
 
 
 class ArtifactFile(TypedDict):
-    path: str
     digest: str
+    path: str
     # The file size in bytes.
     size: int
 
@@ -3797,8 +3787,8 @@ class ManifestArtifact(TypedDict):
 
 
 class VersionRange(TypedDict):
-    minVersion: NotRequired[str]
     maxVersion: NotRequired[str]
+    minVersion: NotRequired[str]
 
 
 class CapabilityRequirement(TypedDict):
@@ -3812,17 +3802,30 @@ class ManifestCompatibility(TypedDict):
     requiredCapabilities: NotRequired[list[CapabilityRequirement]]
 
 
+class ManifestPublisher(TypedDict):
+    id: str
+    provenance: str
+    repositoryUrl: NotRequired[str]
+
+
 class ManifestSignature(TypedDict):
     # The signature algorithm: `ed25519` or `rsa-pss-sha256`.
     algorithm: str
-    # The base64-encoded signature.
-    signature: str
+    expiresAt: NotRequired[str]
+    issuedAt: NotRequired[str]
+    keyId: NotRequired[str]
+    metadata: NotRequired[dict[str, Any]]
     # The public key: SPKI in PEM or base64, or the 32 raw bytes of an Ed25519 key in base64.
     publicKey: str
-    keyId: NotRequired[str]
-    issuedAt: NotRequired[str]
-    expiresAt: NotRequired[str]
-    metadata: NotRequired[dict[str, Any]]
+    # The base64-encoded signature.
+    signature: str
+
+
+class ManifestSkill(TypedDict):
+    # The entry point that runs the skill: `nats:<name>`, `caller` or `builtin:<name>`.
+    entryPoint: str
+    key: str
+    version: str
 
 
 class SkillManifest(TypedDict):
@@ -3830,27 +3833,27 @@ class SkillManifest(TypedDict):
     JSON is what was signed. Unknown fields are rejected, so that everything signed is also understood. `metadata`
     may contain arbitrary fields."""
 
-    schemaVersion: str
-    skill: ManifestSkill
-    publisher: ManifestPublisher
     artifact: ManifestArtifact
     compatibility: ManifestCompatibility
     # The skill's actions, playbooks and other metadata. See [`SkillMetadata`].
     metadata: NotRequired[dict[str, Any]]
+    publisher: ManifestPublisher
+    schemaVersion: str
     signature: NotRequired[ManifestSignature]
+    skill: ManifestSkill
 
 
 class SkillInstallInput(TypedDict):
     """`controlPlane.skill.install`: Verifies a signed manifest and installs the skill if it is trusted."""
 
-    skillKey: str
-    version: str
     artifactDigest: str
-    manifest: SkillManifest
-    metadata: NotRequired[dict[str, Any]]
     # The reason for lowering an effect or risk, or removing a protective label, compared with an installed version.
     # Outside development, two administrators must each send the same manifest with a reason within seven days.
     loweringReason: NotRequired[str]
+    manifest: SkillManifest
+    metadata: NotRequired[dict[str, Any]]
+    skillKey: str
+    version: str
 
 
 class VerificationIssue(TypedDict):
@@ -3859,198 +3862,198 @@ class VerificationIssue(TypedDict):
 
 
 class SkillInstallOutput(TypedDict):
-    installationId: str
-    skillKey: str
-    version: str
-    verified: bool
-    status: SkillStatus
-    installedAt: str
-    signatureVerified: NotRequired[bool]
-    publisherTrusted: NotRequired[bool]
     compatibilityVerified: NotRequired[bool]
-    manifestDigest: NotRequired[str]
-    provenance: NotRequired[str]
+    installationId: str
+    installedAt: str
     issues: NotRequired[list[VerificationIssue]]
+    manifestDigest: NotRequired[str]
     # An opaque log position. Pass it back unchanged; do not parse or compare it.
     position: NotRequired[str]
+    provenance: NotRequired[str]
+    publisherTrusted: NotRequired[bool]
+    signatureVerified: NotRequired[bool]
+    skillKey: str
+    status: SkillStatus
+    verified: bool
+    version: str
 
 
 class SkillListInput(TypedDict):
     """`controlPlane.skill.list`: Lists skills, ordered by key and then by newest version."""
 
+    # The minimum log position that the response must reflect.
+    atLeast: NotRequired[str]
+    # The `nextCursor` from the previous response. Use the same filters.
+    cursor: NotRequired[str]
     includeDisabled: NotRequired[bool]
     limit: NotRequired[int]
     # The number of items to skip. Cannot be combined with `cursor`.
     offset: NotRequired[int]
-    # The `nextCursor` from the previous response. Use the same filters.
-    cursor: NotRequired[str]
-    # The minimum log position that the response must reflect.
-    atLeast: NotRequired[str]
 
 
 class PlaybookSummary(TypedDict):
+    description: NotRequired[str]
     name: str
     # The JSON Schema of the playbook's parameters.
     params: Any
-    description: NotRequired[str]
 
 
 class SkillSummary(TypedDict):
-    skillKey: str
-    version: str
-    status: SkillStatus
-    verified: bool
-    # True if the skill is installed in the workspace `global`, and can be disabled only there.
-    shared: NotRequired[bool]
-    # The playbooks of the version that new plans use.
-    playbooks: NotRequired[list[PlaybookSummary]]
-    publisher: NotRequired[str]
-    provenance: NotRequired[str]
     installedAt: NotRequired[str]
     manifestDigest: NotRequired[str]
+    # The playbooks of the version that new plans use.
+    playbooks: NotRequired[list[PlaybookSummary]]
+    provenance: NotRequired[str]
+    publisher: NotRequired[str]
+    # True if the skill is installed in the workspace `global`, and can be disabled only there.
+    shared: NotRequired[bool]
+    skillKey: str
+    status: SkillStatus
+    verified: bool
+    version: str
 
 
 class UntrustedSkill(TypedDict):
     """An installed skill whose publisher, signing key or provenance is not trusted."""
 
-    skillKey: str
-    version: str
-    manifestDigest: str
-    # Whether the skill was installed in the workspace `global`, for all workspaces.
-    isShared: bool
+    # The suggested fix.
+    advice: str
+    # `PUBLISHER_UNTRUSTED`, `KEY_UNTRUSTED` or `PROVENANCE_UNTRUSTED`.
+    code: str
     # Whether the skill's steps are denied in the caller's workspace. Steps are denied only if the workspace's bundle
     # does not list the publisher. Keys and provenance are enforced only at installation.
     isDenied: bool
-    # `PUBLISHER_UNTRUSTED`, `KEY_UNTRUSTED` or `PROVENANCE_UNTRUSTED`.
-    code: str
+    # Whether the skill was installed in the workspace `global`, for all workspaces.
+    isShared: bool
+    manifestDigest: str
     # The cause, and its effect on the skill's steps.
     message: str
-    # The suggested fix.
-    advice: str
+    skillKey: str
+    version: str
 
 
 class SkillListOutput(TypedDict):
     items: list[SkillSummary]
-    # The total number of matching items, regardless of `limit`.
-    total: int
     # The cursor for the next page. Omitted on the last page.
     nextCursor: NotRequired[str]
+    # An opaque log position. Pass it back unchanged; do not parse or compare it.
+    position: NotRequired[str]
+    # The total number of matching items, regardless of `limit`.
+    total: int
     # The installed skills on this page that the active policy no longer trusts. Omitted if trust could not be checked,
     # because the event log is unavailable.
     untrusted: NotRequired[list[UntrustedSkill]]
-    # An opaque log position. Pass it back unchanged; do not parse or compare it.
-    position: NotRequired[str]
 
 
 class SkillVerifyInput(TypedDict):
     """`controlPlane.skill.verify`: Runs the checks of `controlPlane.skill.install` without installing or recording
     anything."""
 
-    skillKey: str
-    version: str
     artifactDigest: str
     manifest: SkillManifest
+    skillKey: str
+    version: str
 
 
 class SkillVerifyOutput(TypedDict):
-    verified: bool
-    verifiedAt: str
-    signatureVerified: NotRequired[bool]
-    publisherTrusted: NotRequired[bool]
     compatibilityVerified: NotRequired[bool]
-    manifestDigest: NotRequired[str]
     issues: NotRequired[list[VerificationIssue]]
-    reason: NotRequired[str]
+    manifestDigest: NotRequired[str]
     # An opaque log position. Pass it back unchanged; do not parse or compare it.
     position: NotRequired[str]
+    publisherTrusted: NotRequired[bool]
+    reason: NotRequired[str]
+    signatureVerified: NotRequired[bool]
+    verified: bool
+    verifiedAt: str
 
 
 class TaskApprovalListInput(TypedDict):
     """`controlPlane.task.approval.list`: Lists the standing approvals of all tasks that have uses left, ordered by
     earliest expiry. Not in the reference contract."""
 
-    limit: NotRequired[int]
-    # The `nextCursor` from the previous response.
-    cursor: NotRequired[str]
     # The minimum log position that the response must reflect.
     atLeast: NotRequired[str]
+    # The `nextCursor` from the previous response.
+    cursor: NotRequired[str]
+    limit: NotRequired[int]
 
 
 class ApprovedScope(TypedDict):
     """The scope of a standing approval."""
 
     kind: ScopeKind
-    # Identifies the folders, sites or recipients.
-    within: list[str]
     # Identifies the targets of the approved call, which later calls may repeat.
     targets: list[str]
+    # Identifies the folders, sites or recipients.
+    within: list[str]
 
 
 class StandingApproval(TypedDict):
     """An approval that covers later calls, and the votes behind it."""
 
-    # The ID of the approval request that the votes were cast on.
-    id: str
-    executionId: str
-    stepId: str
+    action: str
+    amountMax: NotRequired[Amount]
     # Empty if the end user confirmed a read, which covers identical reads.
     approvers: list[Actor]
-    uses: str
-    action: str
-    vary: NotRequired[list[str]]
-    # Identifies the requester, the inputs that may not differ, and the sensitive values.
-    covers: str
-    scope: NotRequired[ApprovedScope]
-    amountMax: NotRequired[Amount]
-    # The policies that required the approval. A call that other policies stop is not covered.
-    policyIds: list[str]
-    # Whether a declared step covered the approved call. The calls that the approval covers then count as declared.
-    wasDeclared: NotRequired[bool]
-    # The digest of the approval rule that the votes satisfied.
-    ruleDigest: str
     # The log position of the catalog when the approval began.
     catalogue: int
-    usesLeft: int
+    # Identifies the requester, the inputs that may not differ, and the sensitive values.
+    covers: str
+    executionId: str
     expiresAt: str
+    # The ID of the approval request that the votes were cast on.
+    id: str
+    # The policies that required the approval. A call that other policies stop is not covered.
+    policyIds: list[str]
     revoked: NotRequired[bool]
+    # The digest of the approval rule that the votes satisfied.
+    ruleDigest: str
+    scope: NotRequired[ApprovedScope]
+    stepId: str
+    uses: str
+    usesLeft: int
+    vary: NotRequired[list[str]]
+    # Whether a declared step covered the approved call. The calls that the approval covers then count as declared.
+    wasDeclared: NotRequired[bool]
 
 
 class ListedStandingApproval(TypedDict):
-    # The task, which may be implicit.
-    taskId: str
-    approval: StandingApproval
     # The requester of the approved step.
     agentId: NotRequired[str]
     # `approval.amountMax` for display.
     amountMaxText: NotRequired[str]
+    approval: StandingApproval
+    # The task, which may be implicit.
+    taskId: str
 
 
 class TaskApprovalListOutput(TypedDict):
     items: list[ListedStandingApproval]
-    total: int
     # The cursor for the next page. Omitted on the last page.
     nextCursor: NotRequired[str]
     # An opaque log position. Pass it back unchanged; do not parse or compare it.
     position: NotRequired[str]
+    total: int
 
 
 class TaskApprovalRevokeInput(TypedDict):
     """`controlPlane.task.approval.revoke`: Revokes a standing approval."""
 
-    taskId: str
     approvalId: str
+    taskId: str
 
 
 class TaskApprovalRevokeOutput(TypedDict):
-    taskId: str
-    # False if the request had already been applied.
-    changed: bool
     # The in-process calls that `task.close` cancelled, because they were allowed but had not started.
     cancelled: NotRequired[list[str]]
+    # False if the request had already been applied.
+    changed: bool
     # The active settings for the hooks of coding agents. Only `task.continue` returns them.
     hook: NotRequired[HookSettings]
     # An opaque log position. Pass it back unchanged; do not parse or compare it.
     position: NotRequired[str]
+    taskId: str
 
 
 class TaskCloseInput(TypedDict):
@@ -4061,41 +4064,41 @@ class TaskCloseInput(TypedDict):
 
 
 class TaskCloseOutput(TypedDict):
-    taskId: str
-    # False if the request had already been applied.
-    changed: bool
     # The in-process calls that `task.close` cancelled, because they were allowed but had not started.
     cancelled: NotRequired[list[str]]
+    # False if the request had already been applied.
+    changed: bool
     # The active settings for the hooks of coding agents. Only `task.continue` returns them.
     hook: NotRequired[HookSettings]
     # An opaque log position. Pass it back unchanged; do not parse or compare it.
     position: NotRequired[str]
+    taskId: str
 
 
 class TaskConfirmInput(TypedDict):
     """`controlPlane.task.confirm`: Reports the end user's answer to the `question` in the summary of a waiting call.
     Only the task's host can call this operation, unless it opened the task with `confirm: elicitation`."""
 
-    executionId: str
-    questionId: str
     # False if the user declined, which ends the execution.
     confirmed: bool
+    executionId: str
+    questionId: str
 
 
 class TaskConfirmOutput(TypedDict):
-    taskId: str
-    # False if the request had already been applied.
-    changed: bool
     # The in-process calls that `task.close` cancelled, because they were allowed but had not started.
     cancelled: NotRequired[list[str]]
+    # False if the request had already been applied.
+    changed: bool
     # The active settings for the hooks of coding agents. Only `task.continue` returns them.
     hook: NotRequired[HookSettings]
     # An opaque log position. Pass it back unchanged; do not parse or compare it.
     position: NotRequired[str]
+    taskId: str
 
 DeclaredStep = TypedDict("DeclaredStep", {
-    "uses": "str",
     "times": "NotRequired[int]",
+    "uses": "str",
     "with": "NotRequired[dict[str, Any]]",
 })
 
@@ -4104,23 +4107,23 @@ class TaskContinueInput(TypedDict):
     """`controlPlane.task.continue`: Adds a later message of the user to a task's request. The task keeps what it has
     read. Only the task's host can call this operation."""
 
-    taskId: str
     # The user's own words, up to 64 KiB. Values in them are trusted.
     request: str
     # The steps that the message asks for. They add to the declared ones, and restrict no other call.
     steps: NotRequired[list[DeclaredStep]]
+    taskId: str
 
 
 class TaskContinueOutput(TypedDict):
-    taskId: str
-    # False if the request had already been applied.
-    changed: bool
     # The in-process calls that `task.close` cancelled, because they were allowed but had not started.
     cancelled: NotRequired[list[str]]
+    # False if the request had already been applied.
+    changed: bool
     # The active settings for the hooks of coding agents. Only `task.continue` returns them.
     hook: NotRequired[HookSettings]
     # An opaque log position. Pass it back unchanged; do not parse or compare it.
     position: NotRequired[str]
+    taskId: str
 
 
 class TaskDeclareInput(TypedDict):
@@ -4133,42 +4136,29 @@ class TaskDeclareInput(TypedDict):
 
 
 class TaskDeclareOutput(TypedDict):
-    taskId: str
-    # False if the request had already been applied.
-    changed: bool
     # The in-process calls that `task.close` cancelled, because they were allowed but had not started.
     cancelled: NotRequired[list[str]]
+    # False if the request had already been applied.
+    changed: bool
     # The active settings for the hooks of coding agents. Only `task.continue` returns them.
     hook: NotRequired[HookSettings]
     # An opaque log position. Pass it back unchanged; do not parse or compare it.
     position: NotRequired[str]
+    taskId: str
 
 
 class TaskGetInput(TypedDict):
     """`controlPlane.task.get`: Returns a task with its timeline. Specify either `taskId` or `principalId`."""
 
-    taskId: NotRequired[str]
-    # Selects the implicit task of this principal.
-    principalId: NotRequired[str]
-    # The number of executions in the timeline. The newest are returned first.
-    limit: NotRequired[int]
-    # The `nextCursor` of the previous response, to get earlier executions.
-    cursor: NotRequired[str]
     # The minimum log position that the timeline must reflect.
     atLeast: NotRequired[str]
-
-# A kind of data that a call may return.
-DataLabel = Literal["personal", "secret", "untrusted"]
-
-
-class TaskRead(TypedDict):
-    """A kind of data that a task has read."""
-
-    label: DataLabel
-    # The first call that could return such data.
-    first: TaskCall
-    # The time of the latest such call.
-    lastAt: str
+    # The `nextCursor` of the previous response, to get earlier executions.
+    cursor: NotRequired[str]
+    # The number of executions in the timeline. The newest are returned first.
+    limit: NotRequired[int]
+    # Selects the implicit task of this principal.
+    principalId: NotRequired[str]
+    taskId: NotRequired[str]
 
 
 class DeclaredUse(TypedDict):
@@ -4177,96 +4167,109 @@ class DeclaredUse(TypedDict):
     step: DeclaredStep
     used: int
 
+# A kind of data that a call may return.
+DataLabel = Literal["personal", "secret", "untrusted"]
+
+
+class TaskRead(TypedDict):
+    """A kind of data that a task has read."""
+
+    # The first call that could return such data.
+    first: TaskCall
+    label: DataLabel
+    # The time of the latest such call.
+    lastAt: str
+
 
 class TaskRecord(TypedDict):
     """The state of a task. Fields with personal data are returned only to the host, the agent, and callers with both
     `trace.read` and `trace.payloads`."""
 
-    taskId: str
-    status: TaskStatus
-    reads: list[TaskRead]
-    # The standing approvals that are neither revoked nor expired. One without uses still covers its waiting calls.
-    standingApprovals: list[StandingApproval]
-    hostId: NotRequired[str]
     agentId: NotRequired[str]
-    request: NotRequired[str]
-    # The user's later messages, oldest first.
-    laterRequests: NotRequired[list[str]]
-    endUser: NotRequired[str]
-    openedAt: NotRequired[str]
-    expiresAt: NotRequired[str]
-    # True if the agent or the host has been revoked, so that the task's token no longer works.
-    tokenRevoked: NotRequired[bool]
     # Present if the task has declared its steps.
     declaredSteps: NotRequired[list[DeclaredUse]]
+    endUser: NotRequired[str]
+    expiresAt: NotRequired[str]
+    hostId: NotRequired[str]
+    # The user's later messages, oldest first.
+    laterRequests: NotRequired[list[str]]
+    openedAt: NotRequired[str]
+    reads: list[TaskRead]
+    request: NotRequired[str]
+    # The standing approvals that are neither revoked nor expired. One without uses still covers its waiting calls.
+    standingApprovals: list[StandingApproval]
+    status: TaskStatus
+    taskId: str
+    # True if the agent or the host has been revoked, so that the task's token no longer works.
+    tokenRevoked: NotRequired[bool]
 
 
 class TaskStep(TypedDict):
-    stepId: str
-    # The action, as `skill.key/action`.
-    uses: str
-    status: StepStatus
-    reasons: list[str]
-    origins: list[InputOrigin]
-    verdict: NotRequired[Verdict]
-    # The start of the step's inputs, as JSON text. Returned only to callers who can read the execution's payloads.
-    inputsPreview: NotRequired[str]
     # The number of the call. Omitted until the step is allowed to start, and if an implicit task did not need to record
     # it.
     call: NotRequired[int]
     # Present if a declared step covers the step.
     declared: NotRequired[bool]
+    # The start of the step's inputs, as JSON text. Returned only to callers who can read the execution's payloads.
+    inputsPreview: NotRequired[str]
+    origins: list[InputOrigin]
+    reasons: list[str]
+    status: StepStatus
+    stepId: str
+    # The action, as `skill.key/action`.
+    uses: str
+    verdict: NotRequired[Verdict]
 
 
 class TaskExecution(TypedDict):
-    executionId: str
-    createdAt: str
-    status: Status
-    mode: Mode
-    # The steps of the plan. Empty if there is no plan.
-    steps: list[TaskStep]
-    # The execution in plain words.
-    summary: NotRequired[CallSummary]
     # Each call in plain words, as in `controlPlane.execution.get`.
     calls: NotRequired[list[CallSummary]]
-    # True if a step has an unknown outcome.
-    mayHaveBeenDone: NotRequired[bool]
+    createdAt: str
+    executionId: str
     # Why the execution failed.
     failure: NotRequired[str]
+    # True if a step has an unknown outcome.
+    mayHaveBeenDone: NotRequired[bool]
+    mode: Mode
+    status: Status
+    # The steps of the plan. Empty if there is no plan.
+    steps: list[TaskStep]
     subtask: NotRequired[int]
+    # The execution in plain words.
+    summary: NotRequired[CallSummary]
 
 
 class TaskGetOutput(TypedDict):
-    task: TaskRecord
-    # The task's executions, newest first.
-    timeline: list[TaskExecution]
     nextCursor: NotRequired[str]
     # An opaque log position. Pass it back unchanged; do not parse or compare it.
     position: NotRequired[str]
+    task: TaskRecord
+    # The task's executions, newest first.
+    timeline: list[TaskExecution]
 
 
 class TaskListInput(TypedDict):
     """`controlPlane.task.list`: Lists the tasks that hosts have opened, newest first. Implicit tasks are not listed."""
 
-    status: NotRequired[TaskStatus]
     agentId: NotRequired[str]
+    # The minimum log position that the response must reflect.
+    atLeast: NotRequired[str]
+    # The `nextCursor` from the previous response. Use the same filters.
+    cursor: NotRequired[str]
     # Filters by end user. Matches only tasks whose personal data the caller can read.
     endUser: NotRequired[str]
     limit: NotRequired[int]
-    # The `nextCursor` from the previous response. Use the same filters.
-    cursor: NotRequired[str]
-    # The minimum log position that the response must reflect.
-    atLeast: NotRequired[str]
+    status: NotRequired[TaskStatus]
 
 
 class TaskListOutput(TypedDict):
     items: list[TaskOverview]
-    # The total number of matching tasks, regardless of `limit`.
-    total: int
     # The cursor for the next page. Omitted on the last page.
     nextCursor: NotRequired[str]
     # An opaque log position. Pass it back unchanged; do not parse or compare it.
     position: NotRequired[str]
+    # The total number of matching tasks, regardless of `limit`.
+    total: int
 
 
 class TaskOpenInput(TypedDict):
@@ -4275,109 +4278,109 @@ class TaskOpenInput(TypedDict):
 
     # The agent that the token acts as.
     agentId: str
+    # Lets the end user confirm a waiting call instead of an approver, where policy accepts that.
+    confirm: NotRequired[ConfirmationChannel]
+    # The person that the agent acts for, in the host's own terms.
+    endUser: NotRequired[str]
+    # The lifetime of the task. Defaults to 24 hours.
+    lifetimeMs: NotRequired[int]
     # The user's own words, up to 64 KiB. Values in them are trusted, so include nothing that a model or an outsider
     # wrote.
     request: str
-    # The person that the agent acts for, in the host's own terms.
-    endUser: NotRequired[str]
     # The steps to declare. The agent then cannot declare any. An empty list declares a task that only reads.
     steps: NotRequired[list[DeclaredStep]]
-    # Lets the end user confirm a waiting call instead of an approver, where policy accepts that.
-    confirm: NotRequired[ConfirmationChannel]
-    # The lifetime of the task. Defaults to 24 hours.
-    lifetimeMs: NotRequired[int]
 
 
 class TaskOpenOutput(TypedDict):
-    taskId: str
-    # The bearer token for `/mcp` and the API. It is returned only once.
-    token: str
     expiresAt: str
-    # The number of the subtask.
-    subtask: NotRequired[int]
     # The active settings for the hooks of coding agents. Only `task.open` returns them.
     hook: NotRequired[HookSettings]
     # An opaque log position. Pass it back unchanged; do not parse or compare it.
     position: NotRequired[str]
+    # The number of the subtask.
+    subtask: NotRequired[int]
+    taskId: str
+    # The bearer token for `/mcp` and the API. It is returned only once.
+    token: str
 
 
 class TaskSubtaskOpenInput(TypedDict):
     """`controlPlane.task.subtask.open`: Returns another token for a task, for a subagent. The subtask shares the task's
     request, declared steps and standing approvals, and everything that either of them reads."""
 
-    taskId: str
     # Defaults to the task's agent.
     agentId: NotRequired[str]
     description: NotRequired[str]
+    taskId: str
 
 
 class TaskSubtaskOpenOutput(TypedDict):
-    taskId: str
-    # The bearer token for `/mcp` and the API. It is returned only once.
-    token: str
     expiresAt: str
-    # The number of the subtask.
-    subtask: NotRequired[int]
     # The active settings for the hooks of coding agents. Only `task.open` returns them.
     hook: NotRequired[HookSettings]
     # An opaque log position. Pass it back unchanged; do not parse or compare it.
     position: NotRequired[str]
+    # The number of the subtask.
+    subtask: NotRequired[int]
+    taskId: str
+    # The bearer token for `/mcp` and the API. It is returned only once.
+    token: str
 
 
 class TraceGetInput(TypedDict):
     """`controlPlane.trace.get`: Returns the audit trail of an execution: all of its events, in order."""
 
+    # Returns only the events after this version.
+    after: NotRequired[int]
+    # The minimum log position that the response must reflect.
+    atLeast: NotRequired[str]
     executionId: str
     # Whether to include event payloads. Also requires the `trace.payloads` grant, unless the caller is the requester.
     includePayloads: NotRequired[bool]
+    # The maximum number of entries to return. If omitted, all entries are returned.
+    limit: NotRequired[int]
     # Whether payloads contain secrets unmasked, which the access log records. Defaults to true, so that payloads match
     # their digests. Nothing is masked for the requester.
     revealSecrets: NotRequired[bool]
     # Returns only the events of this step.
     stepId: NotRequired[str]
-    # Returns only the events after this version.
-    after: NotRequired[int]
-    # The maximum number of entries to return. If omitted, all entries are returned.
-    limit: NotRequired[int]
-    # The minimum log position that the response must reflect.
-    atLeast: NotRequired[str]
 
 
 class TraceEntry(TypedDict):
     """An event in a trace."""
 
-    timestamp: str
-    stage: Stage
-    # The execution's status after the event.
-    status: Status
     # The principal that caused the event, if any.
     actorId: NotRequired[str]
     # The principal that acted on behalf of `actorId`, if any.
     actorVia: NotRequired[str]
-    # Details that distinguish this event from others of its type. Contains no personal data.
-    metadata: NotRequired[dict[str, Any]]
     # The event's name, such as `execution.step.started`.
     event: NotRequired[str]
     eventId: NotRequired[str]
-    # The event's position within the execution, starting at 1.
-    version: NotRequired[int]
-    # The service that wrote the event.
-    service: NotRequired[str]
-    stepId: NotRequired[str]
     # The hash of the stored event. The next entry is chained to it.
     hash: NotRequired[str]
+    # Details that distinguish this event from others of its type. Contains no personal data.
+    metadata: NotRequired[dict[str, Any]]
     payload: NotRequired[dict[str, Any]]
+    # The service that wrote the event.
+    service: NotRequired[str]
+    stage: Stage
+    # The execution's status after the event.
+    status: Status
+    stepId: NotRequired[str]
+    timestamp: str
+    # The event's position within the execution, starting at 1.
+    version: NotRequired[int]
 
 
 class TraceGetOutput(TypedDict):
-    executionId: str
     entries: list[TraceEntry]
+    executionId: str
     # The `after` value for the next page. Omitted on the last page.
     nextAfter: NotRequired[int]
-    # True if secrets were replaced by `[MASKED SECRET]`.
-    secretsMasked: NotRequired[bool]
     # An opaque log position. Pass it back unchanged; do not parse or compare it.
     position: NotRequired[str]
+    # True if secrets were replaced by `[MASKED SECRET]`.
+    secretsMasked: NotRequired[bool]
 
 
 class WorkspaceCreateInput(TypedDict):
@@ -4385,45 +4388,45 @@ class WorkspaceCreateInput(TypedDict):
     `user-admin`. The caller must belong to the workspace `global`. The new workspace denies every plan until its
     administrator activates a policy. Not in the reference contract."""
 
-    name: str
     adminId: str
     # The administrator's bearer token: 32 random bytes in lowercase hexadecimal. Only its hash is stored. Repeating the
     # request with the same token completes an interrupted creation.
     adminToken: str
+    name: str
 
 
 class WorkspaceSummary(TypedDict):
-    name: str
-    # The number of principals that are not revoked, excluding the users of identity providers.
-    principalCount: int
-    hasPolicy: bool
     # Absent if the principals file or an identity provider introduced the workspace.
     createdAt: NotRequired[str]
     createdBy: NotRequired[str]
+    hasPolicy: bool
+    name: str
+    # The number of principals that are not revoked, excluding the users of identity providers.
+    principalCount: int
 
 
 class WorkspaceCreateOutput(TypedDict):
-    workspace: WorkspaceSummary
     # False if an earlier request with the same token had already completed.
     changed: bool
     # An opaque log position. Pass it back unchanged; do not parse or compare it.
     position: NotRequired[str]
+    workspace: WorkspaceSummary
 
 
 class WorkspaceListInput(TypedDict):
     """`controlPlane.workspace.list`: Lists workspaces, ordered by name. The caller must belong to the workspace
     `global`. Not in the reference contract."""
 
-    limit: NotRequired[int]
     cursor: NotRequired[str]
+    limit: NotRequired[int]
 
 
 class WorkspaceListOutput(TypedDict):
     items: list[WorkspaceSummary]
-    total: int
     nextCursor: NotRequired[str]
     # An opaque log position. Pass it back unchanged; do not parse or compare it.
     position: NotRequired[str]
+    total: int
 
 
 class Asks:
