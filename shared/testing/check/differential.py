@@ -35,7 +35,9 @@ def attach(check: Check, servers: list[str]) -> None:
         Sandbox(check.root, server, "direct").create()
         governed = Sandbox(check.root, server, "governed")
         governed.create()
-        check.attach(server, governed.command())
+        # Every agent lists every server's resources, so separate sessions start a process for each pair.
+        # Only `everything` asks questions, which need a separate session.
+        check.attach(server, governed.command(), "--sessions", "separate" if server == "everything" else "shared")
 
 
 def compare(check: Check, servers: list[str], seed: int, calls: int) -> None:

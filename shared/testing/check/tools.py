@@ -72,9 +72,9 @@ class Check:
         bridge = self.processes.start(command, log, cwd=self.root, env=self.env)
         self.processes.until(bridge, log, "serving")
 
-    def attach(self, key: str, command: list[str]) -> None:
+    def attach(self, key: str, command: list[str], *options: str) -> None:
         """Attaches the MCP server that the command starts, using the two commands from the manual."""
-        found = self.command("skill", "import", "mcp", "--install", "--key", key, "--", *command)
+        found = self.command("skill", "import", "mcp", "--install", "--key", key, *options, "--", *command)
         expect(found["installed"], f"the skill `{key}` was not installed", json.dumps(found))
         self.bridge("mcp", key)
 

@@ -8,12 +8,15 @@ REASONS = {
     "clock": "the server puts the current time in the result, so times are masked on both sides",
     "schema": "the control plane rejects arguments that violate the input schema in its own words, without calling "
     "the server; both sides must report an error",
-    "tasks": "the bridge waits for a server's tasks, so listed tools lack `execution.taskSupport`",
+    "tasks": "the bridge waits for a server's tasks, so listed tools lack `execution.taskSupport`, "
+    "and a plain call of a tool that requires a task succeeds only when governed",
 }
+REQUIRES_TASK = "simulate-research-query"
+
 NOT_COMPARED = (
     "`_meta` keys that start with `control-plane/`, the `<skill>__` prefix of names, and the sandbox's path",
     "the envelope that protocol revision 2026-07-28 adds to every result",
-    "log notifications, subscriptions, completions, sampling and elicitation, which `tools.py` checks, and roots",
+    "log notifications, subscriptions, completions and sampling, which `tools.py` checks, and roots",
 )
 
 ENVELOPE = ("resultType", "ttlMs", "cacheScope")

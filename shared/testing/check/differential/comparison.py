@@ -17,13 +17,14 @@ from typing import Any
 
 import httpx2
 import sequences
-from allowances import CLOCKED, NOT_COMPARED, without_additions, without_times
+from allowances import CLOCKED, NOT_COMPARED, REQUIRES_TASK, without_additions, without_times
 from approver import Approver
 from clients import POLL_S, WITHIN_S, Outcome, dump, send, send_governed
 from differences import Report, differences, print_differences
 from mcp import Client, MCPError
 from mcp.client.stdio import StdioServerParameters, stdio_client
 from mcp.client.streamable_http import streamable_http_client
+from mcp.types import ElicitRequestParams, ElicitResult
 from sandbox import Sandbox
 from sequences import Edit, Request, Step
 
@@ -70,7 +71,8 @@ class Comparison:
         program, *arguments = self.sandboxes[0].command()
         log = stack.enter_context(Path(f"{self.server}-direct.log").open("w"))
         stdio = stdio_client(StdioServerParameters(command=program, args=arguments), log)
-        self.direct = await stack.enter_async_context(Client(stdio, mode="legacy", read_timeout_seconds=WITHIN_S))
+        direct = Client(stdio, mode="legacy", read_timeout_seconds=WITHIN_S, elicitation_callback=accept)
+        self.direct = await stack.enter_async_context(direct)
         # The servers are compared in parallel, and one agent's other calls would make its replays stale.
         add = ["controlplane", "--json", "user", "add", f"{self.server}-agent", "--type", "agent"]
         token = json.loads(subprocess.check_output([*add, "--role", "submitter"]))["token"]
@@ -83,7 +85,9 @@ class Comparison:
                 while (await http.post(url.replace("/mcp", f"/v1/{operation}"), json={})).status_code == UNAUTHORIZED:
                     await asyncio.sleep(POLL_S)
         self.governed = [
-            await stack.enter_async_context(Client(streamable_http_client(url, http_client=http), mode=mode))
+            await stack.enter_async_context(
+                Client(streamable_http_client(url, http_client=http), mode=mode, elicitation_callback=accept)
+            )
             for mode in ("legacy", "auto")
         ]
 
@@ -124,6 +128,9 @@ class Comparison:
             allowances.add("schema")
             one |= {"result": "rejected" if direct.is_error() else direct.result, "received": []}
             other |= {"result": "rejected" if governed.rejects_arguments(request) else governed.result}
+        elif request.name == REQUIRES_TASK:
+            allowances.add("tasks")
+            one, other = {"as expected": True}, {"as expected": direct.is_error() and not governed.is_error()}
         elif CLOCKED.fullmatch(request.name):
             allowances.add("clock")
             one["result"], other["result"] = without_times(one["result"]), without_times(other["result"])
@@ -160,6 +167,11 @@ class Comparison:
     def observe(self, outcome: Outcome, sandbox: Sandbox) -> dict[str, Any]:
         result = json.loads(json.dumps(outcome.result).replace(str(sandbox.folder.parent), "<sandbox>"))
         return {"result": result, "progress": outcome.progress, "received": sandbox.received()}
+
+
+async def accept(context: object, params: ElicitRequestParams) -> ElicitResult:
+    """Answers a server's question as a user would."""
+    return ElicitResult(action="accept", content={"name": "bolts"} if params.mode == "form" else None)
 
 
 async def listing(client: Client, method: str, field: str, key: str) -> dict[str, Any]:

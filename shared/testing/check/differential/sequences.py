@@ -236,6 +236,8 @@ def everything(url: str) -> list[Step]:
         call("toggle-subscriber-updates"),
         call("trigger-long-running-operation", duration=0.6, steps=3),
         call("simulate-research-query", topic="bolts"),
+        call("trigger-elicitation-request"),
+        call("trigger-url-elicitation", url=f"{url}/page.txt", elicitationId="page"),
         read("demo://resource/static/document/features.md"),
         read("demo://resource/dynamic/text/1"),
         read("demo://resource/dynamic/blob/2"),
