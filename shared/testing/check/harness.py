@@ -17,6 +17,8 @@ DEBUG_BUILD = ROOT / "target" / "debug"
 BINARIES = ("controlplane", "intake", "planner", "verifier", "executor", "projector")
 # The timeout for `up`, and for each script and page. It allows for a busy machine.
 WITHIN_S = 60
+# A process may install its dependencies before it is ready.
+READY_WITHIN_S = 180
 NODE_AT_LEAST = 20
 
 
@@ -45,12 +47,12 @@ class Processes:
         return process
 
     def until(self, process: subprocess.Popen[bytes], log: Path, text: str) -> None:
-        deadline = time.monotonic() + WITHIN_S
+        deadline = time.monotonic() + READY_WITHIN_S
         while text not in log.read_text():
             if process.poll() is not None:
                 self.forget(process)
                 raise Failed(f"{log.stem} exited before it was ready\n{log.read_text()}".rstrip())
-            expect(time.monotonic() < deadline, f"{log.stem} was not ready within {WITHIN_S} s", log.read_text())
+            expect(time.monotonic() < deadline, f"{log.stem} was not ready within {READY_WITHIN_S} s", log.read_text())
             time.sleep(0.1)
 
     def wait(self, process: subprocess.Popen[bytes], within_s: float) -> int:
