@@ -3,7 +3,8 @@
 use std::{
     collections::BTreeMap,
     num::NonZeroUsize,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::{Arc, LazyLock, Mutex, MutexGuard, PoisonError},
+    thread::available_parallelism,
     time::Duration,
 };
 
@@ -11,7 +12,10 @@ use contracts::{
     canonical::Digest, ids::ConnectionId, requester::Requester, step_error::StepError,
 };
 use futures::future::join_all;
-use tokio::time::{Instant, sleep};
+use tokio::{
+    sync::Semaphore,
+    time::{Instant, sleep},
+};
 use worker::Failure;
 
 use super::{
@@ -33,6 +37,11 @@ const REPLACEABLE_AFTER: Duration = Duration::from_mins(1);
 
 /// The shortest interval at which idle sessions are closed.
 const EVICTION_INTERVAL_MIN: Duration = Duration::from_secs(1);
+
+/// Limits how many processes start at once. Otherwise, those of many new requesters compete for the CPU until all of
+/// them time out, and again on each retry.
+static PROCESS_STARTS: LazyLock<Semaphore> =
+    LazyLock::new(|| Semaphore::new(available_parallelism().map_or(1, NonZeroUsize::get)));
 
 pub struct SessionPool {
     pub endpoint: Endpoint,
@@ -254,6 +263,10 @@ impl Session {
         if let Some(lost) = current.take() {
             lost.close().await;
         }
+        let _permit = match self.endpoint.kind {
+            Kind::Process(..) => PROCESS_STARTS.acquire().await.ok(),
+            Kind::Http(_) => None,
+        };
         let connection = McpConnection::open(&self.endpoint)
             .await
             .inspect_err(|error| {
