@@ -231,6 +231,8 @@ impl Traffic {
                 ack_policy: AckPolicy::Explicit,
                 filter_subject: event_filter(trigger.name),
                 max_ack_pending: 10_000,
+                // The baseline cannot handle a redelivery, which a slow machine would otherwise cause.
+                ack_wait: Duration::from_hours(1),
                 memory_storage: self.pattern.state_in_memory,
                 // Zero means as many replicas as the stream has.
                 num_replicas: usize::from(self.pattern.state_in_memory),
