@@ -89,6 +89,17 @@ pub struct UsedConnection {
     pub connected_at: Timestamp,
 }
 
+impl Connection {
+    pub fn used_by(&self, user: PrincipalId) -> UsedConnection {
+        UsedConnection {
+            connection_id: self.id,
+            user,
+            account: self.account.clone(),
+            connected_at: self.connected_at,
+        }
+    }
+}
+
 impl UsedConnection {
     /// Describes the account, such as `ann's own account (ann@example.com)`.
     pub fn describe(&self) -> String {

@@ -14,6 +14,7 @@ pub use crate::facts::actor::TaskScope;
 use crate::{
     canonical::Digest,
     confirmation::ConfirmationMethod,
+    connection::UsedConnection,
     facts::{actor::Actor, amount::Amount},
     ids::{ActionName, BlockId, ExecutionId, Fingerprint, Pin, StepId, TaskId, ValueKind},
     time::Timestamp,
@@ -175,6 +176,9 @@ document! {
         scope: Option<ApprovedScope>,
         #[serde(default, skip_serializing_if = "Option::is_none")]
         amount_max: Option<Amount>,
+        /// The personal account of the approved call. Calls with another account are not covered.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        connection: Option<UsedConnection>,
         /// The policies that required the approval. A call that other policies stop is not covered.
         policy_ids: Vec<String>,
         /// Whether a declared step covered the approved call. The calls that the approval covers then count as declared.

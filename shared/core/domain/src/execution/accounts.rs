@@ -8,10 +8,11 @@ use contracts::{
     connection::{ConnectionNeed, UsedConnection},
     events::executor::{ConnectionRequested, StepStarted},
     facts::ActorType,
-    ids::{PrincipalId, SkillKey},
+    ids::{PrincipalId, SkillKey, WorkspaceId},
     plan::PlanStep,
     requester::Requester,
     step_error::StepError,
+    task::StandingApproval,
 };
 
 use super::{
@@ -60,12 +61,9 @@ impl ExecutionState {
             .collect();
         let expired = state.expired_connection().map(|it| it.connection_id);
         match connection.filter(|it| Some(it.id) != expired) {
-            Some(connection) if hosts.is_empty() => StepAccount::Connected(UsedConnection {
-                connection_id: connection.id,
-                user,
-                account: connection.account.clone(),
-                connected_at: connection.connected_at,
-            }),
+            Some(connection) if hosts.is_empty() => {
+                StepAccount::Connected(connection.used_by(user))
+            }
             usable => StepAccount::Missing(ConnectionNeed {
                 user,
                 skill: step.uses.key.clone(),
@@ -158,6 +156,23 @@ impl ExecutionState {
             .is_some_and(|it| it.history.revoked.is_some() || it.name_since > verified_at);
         let mut actors = std::iter::once(self.requester()).chain(self.separate_drafter());
         is_user_gone || actors.any(|it| principals.is_revoked(&self.workspace, it))
+    }
+}
+
+impl Catalogue {
+    /// Returns whether the user has connected another account than the one that a standing approval covers.
+    pub fn has_replaced_account(
+        &self,
+        workspace: &WorkspaceId,
+        approval: &StandingApproval,
+    ) -> bool {
+        let Some(approved) = &approval.connection else {
+            return false;
+        };
+        let user = &approved.user;
+        self.principals()
+            .connection(workspace, user, &approval.uses.key)
+            .is_some_and(|it| !approved.is_same_account(&it.used_by(user.clone())))
     }
 }
 

@@ -50,6 +50,7 @@ pub(crate) fn granted(
         scope,
         vary,
         amount_max: call.amount.clone(),
+        connection: block.opened.connection.clone(),
         policy_ids: verdict.policy_ids.clone(),
         was_declared: task.declared.is_some(),
         rule_digest: facts_digest(rule),
@@ -76,12 +77,16 @@ fn requested_terms(call: &Call, block: &Block) -> Option<Vec<(StandingRequest, T
         .collect()
 }
 
-/// Returns whether one of the approvers has been revoked or has lost a grant since the approval began.
+/// Returns whether one of the approvers has been revoked or has lost a grant since the approval began, or its account
+/// has been replaced.
 pub fn has_lapsed(
     approval: &StandingApproval,
     catalogue: &Catalogue,
     workspace: &WorkspaceId,
 ) -> bool {
+    if catalogue.has_replaced_account(workspace, approval) {
+        return true;
+    }
     let principals = catalogue.principals();
     let mut approvers = approval.approvers.iter();
     approvers.any(|it| {

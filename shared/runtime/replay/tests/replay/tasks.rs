@@ -1,5 +1,7 @@
 //! Tasks together with plans, and replay's checks of what verdicts state about them.
 
+#[path = "tasks/accounts.rs"]
+mod accounts;
 #[path = "tasks/batches.rs"]
 mod batches;
 #[path = "tasks/desk.rs"]

@@ -5,7 +5,7 @@ use contracts::{
     connection::UsedConnection,
     events::{
         RULES_VERSION,
-        executor::{ConnectionRequested, FailureCode},
+        executor::{ConnectionRequested, FailureCode, ProposalReason},
     },
     plan::PlanStep,
 };
@@ -113,8 +113,20 @@ pub(super) fn bind_account(
     (step, state): (&PlanStep, &Step),
     context: &Context<'_>,
 ) -> Permission {
-    if matches!(permission, Permission::Granted)
-        && let Some(current) = connection(known, step, state, context)
+    if !matches!(permission, Permission::Granted) {
+        return permission;
+    }
+    // A verdict that relies on a standing approval names no approvers, so policy must be asked first.
+    if let Some(evaluation) = &state.evaluation
+        && let Some(task) = &evaluation.event.facts.task
+        && let Some(approval) = &task.standing
+        && context
+            .catalogue
+            .has_replaced_account(&known.workspace, approval)
+    {
+        return Permission::NeedsVerdict(ProposalReason::AboutToStart);
+    }
+    if let Some(current) = connection(known, step, state, context)
         && let Some((bound, since)) = bound_account(run, step, state)
         && !bound.is_same_account(&current)
     {

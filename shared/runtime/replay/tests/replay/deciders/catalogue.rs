@@ -94,12 +94,16 @@ impl World {
 
     /// Connects the requester's account with this number to the shop.
     pub async fn connect(&mut self, number: u128) {
-        let by = &super::ada();
-        let skill = &"shop".parse().unwrap();
         let credential = NewCredential {
             id: ConnectionId::of(uuid::Uuid::from_u128(number)),
             account: Some(format!("account-{number}")),
         };
+        self.set_connection(Some(credential)).await;
+    }
+
+    pub async fn set_connection(&mut self, credential: Option<NewCredential>) {
+        let by = &super::ada();
+        let skill = &"shop".parse().unwrap();
         let decide = |history: &PrincipalHistory, now| {
             let change = Change {
                 user: &by.id,
@@ -107,7 +111,10 @@ impl World {
                 by,
                 now,
             };
-            change.add(history, Some(&credential), &[]).unwrap()
+            match &credential {
+                Some(it) => change.add(history, Some(it), &[]).unwrap(),
+                None => change.revoke(history),
+            }
         };
         self.intake(&AggregateId::principal(workspace(), &by.id), decide)
             .await;

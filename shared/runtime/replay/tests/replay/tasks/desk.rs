@@ -106,7 +106,7 @@ impl Desk {
         id
     }
 
-    async fn call(&mut self, uses: &str, with: &Value, output: Value) -> ExecutionId {
+    pub async fn call(&mut self, uses: &str, with: &Value, output: Value) -> ExecutionId {
         let steps = json!([{ "id": "call", "uses": uses, "with": with }]);
         self.submit(steps, Worker::idle().answers("call", output))
             .await
@@ -153,16 +153,21 @@ impl Desk {
     }
 
     pub async fn approve(&mut self, id: ExecutionId, scope: Option<ScopeKind>) {
+        let terms = scope.map(|_| StandingRequest {
+            scope,
+            ..StandingRequest::default()
+        });
+        self.approve_with(id, terms).await;
+    }
+
+    pub async fn approve_with(&mut self, id: ExecutionId, standing: Option<StandingRequest>) {
         let ballot = Ballot {
             step: "call".parse().unwrap(),
             block: None,
             by: grace(),
             plan_hash: None,
             inputs_digest: None,
-            standing: scope.map(|_| StandingRequest {
-                scope,
-                ..StandingRequest::default()
-            }),
+            standing,
         };
         self.world
             .request(id, |known, now| intake::approve(known, &ballot, None, now))
