@@ -11,6 +11,13 @@ export const DESK = { width: 1440, height: 900 };
 
 const axe = readFileSync(createRequire(import.meta.url).resolve('axe-core/axe.min.js'), 'utf8');
 
+/** Sends a GET request with the session of a browser context. */
+export async function getInSession(context, url) {
+  const { origins } = await context.storageState();
+  const key = origins.flatMap((it) => it.localStorage).find(({ name }) => name === 'cookie-key');
+  return context.request.get(url, { headers: { 'X-Control-Plane-Cookie-Key': key.value } });
+}
+
 /** `options.out` receives the screenshots. `options.dist` is a local build that replaces the server's. */
 export async function launch(base, options) {
   mkdirSync(options.out, { recursive: true });

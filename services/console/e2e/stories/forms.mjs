@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { installBank, PAY, pay } from '../bank.mjs';
+import { getInSession } from '../browser.mjs';
 import { story } from '../story.mjs';
 
 const INVOICE = JSON.parse(
@@ -68,7 +69,7 @@ await story({
     }
     /** Returns the response as text, because `JSON.parse` would round the numbers. */
     const payloads = async (id) =>
-      (await page.request.get(`${base}/v1/executions/${id}?includePayloads=true`)).text();
+      (await getInSession(page.context(), `${base}/v1/executions/${id}?includePayloads=true`)).text();
 
     // An edit invalidates the preview, and a lost response creates no second execution.
     await fillPayment(page, 'Ann', '2,450');

@@ -1,6 +1,7 @@
 // The steps of the walk in `../console.mjs` that test executions, incidents and the event log.
 
 import assert from 'node:assert/strict';
+import { getInSession } from '../browser.mjs';
 
 export function activitySteps(walk) {
   const { page, context, base, run, options, state, submit, checkPage, heading, goTo, openInNewContext } =
@@ -143,7 +144,7 @@ export function activitySteps(walk) {
         .first()
         .waitFor();
       await checkPage('incidents');
-      const { grants } = await (await context.request.get(`${base}/v1/me`)).json();
+      const { grants } = await (await getInSession(context, `${base}/v1/me`)).json();
       if (grants.includes('trace.read')) {
         await page.goto(`${base}/log`);
         await page.getByRole('listitem').filter({ hasText: 'intent.received' }).first().waitFor();

@@ -1,6 +1,7 @@
 // The steps of the walk in `../console.mjs` that test voting.
 
 import assert from 'node:assert/strict';
+import { getInSession } from '../browser.mjs';
 import { openRequest, requestRow } from '../controls.mjs';
 
 export function approvalSteps(walk) {
@@ -12,7 +13,7 @@ export function approvalSteps(walk) {
       await page.getByLabel('Note').fill('A fine greeting');
       await page.getByRole('button', { name: 'Confirm approval' }).dblclick();
       await page.locator('.step-approval').getByText('Goodbye').first().waitFor();
-      const trace = await context.request.get(`${base}/v1/executions/${state.firstExecution}/trace`);
+      const trace = await getInSession(context, `${base}/v1/executions/${state.firstExecution}/trace`);
       const votes = (await trace.json()).entries.filter(({ event }) => event === 'execution.approved');
       assert.equal(votes.length, 1, 'a double click voted twice');
     },
@@ -60,7 +61,7 @@ export function approvalSteps(walk) {
           .first()
           .waitFor({ state: 'detached' });
       }
-      const trace = await (await context.request.get(`${base}/v1/executions/${id}/trace`)).json();
+      const trace = await (await getInSession(context, `${base}/v1/executions/${id}/trace`)).json();
       const votes = trace.entries.filter(
         ({ event, stepId }) => /^execution\.(approved|rejected)$/.test(event) && stepId === 'greet',
       );
@@ -68,7 +69,7 @@ export function approvalSteps(walk) {
       await maria.locator('.who summary').click();
       await maria.getByRole('button', { name: 'Sign out' }).click();
       await maria.getByRole('link', { name: 'Sign in with your organization' }).waitFor();
-      assert.equal((await maria.context().request.get(`${base}/v1/me`)).status(), 401);
+      assert.equal((await getInSession(maria.context(), `${base}/v1/me`)).status(), 401);
       await maria.context().close();
     },
 

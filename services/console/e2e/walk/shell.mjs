@@ -1,6 +1,7 @@
 // The steps of the walk in `../console.mjs` that test sessions, schedules and the connection.
 
 import assert from 'node:assert/strict';
+import { getInSession } from '../browser.mjs';
 
 export function shellSteps(walk) {
   const { page, context, base, run, options, state, checkPage, heading, goTo, openInNewContext, GREETING } =
@@ -23,7 +24,7 @@ export function shellSteps(walk) {
       await heading('Inbox').waitFor();
       assert(!page.url().includes('code='), 'the sign-in code remains in the URL');
       await goTo('Activity');
-      state.workspace = (await (await context.request.get(`${base}/v1/me`)).json()).workspace;
+      state.workspace = (await (await getInSession(context, `${base}/v1/me`)).json()).workspace;
     },
 
     async 'view and disable a schedule'() {
@@ -89,7 +90,7 @@ export function shellSteps(walk) {
       await page.locator('.who summary').click();
       await page.getByRole('button', { name: 'Sign out' }).click();
       await page.waitForURL('**/sign-in');
-      assert.equal((await context.request.get(`${base}/v1/me`)).status(), 401);
+      assert.equal((await getInSession(context, `${base}/v1/me`)).status(), 401);
     },
   };
 }

@@ -1,7 +1,7 @@
 import { Store } from '../store';
 import { type Json, parseJson, stringifyJson } from './json';
 import type { Finding, Me, Operation, Output } from './types';
-import { workspaceHeader } from './workspace';
+import { sessionHeaders } from './workspace';
 
 /** A request that was rejected or got no response. `code` is stable; `UNREACHABLE` means no response. */
 export class ApiError extends Error {
@@ -103,7 +103,7 @@ async function requestText(
   signal?: AbortSignal,
   key?: string,
 ): Promise<string> {
-  const headers: Record<string, string> = { Accept: 'application/json', ...workspaceHeader() };
+  const headers: Record<string, string> = { Accept: 'application/json', ...sessionHeaders() };
   if (method !== 'GET') headers['X-Control-Plane-Console'] = '1';
   if (body) headers['Content-Type'] = 'application/json';
   if (key) headers['Idempotency-Key'] = key;

@@ -1,7 +1,7 @@
 import { clockSkew, me, reachable } from './client';
 import { parseJson } from './json';
 import type { FeedEvent } from './types';
-import { workspaceHeader } from './workspace';
+import { sessionHeaders } from './workspace';
 
 /** The connection state of a live feed. `since` is when it entered that state. */
 export interface ConnectionState {
@@ -108,7 +108,7 @@ export function follow(path: string, { after, onEvents, begin, onStateChange }: 
     };
     try {
       resetTimeout();
-      const headers: Record<string, string> = { Accept: 'text/event-stream', ...workspaceHeader() };
+      const headers: Record<string, string> = { Accept: 'text/event-stream', ...sessionHeaders() };
       if (position) headers['Last-Event-ID'] = position;
       // Bypass the HTTP cache, because the feeds of all workspaces have the same URL.
       const response = await fetch(path, {

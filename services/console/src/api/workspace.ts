@@ -2,6 +2,7 @@
  * The workspace of this tab. It is chosen once per page load and sent with every request. Switching loads a new
  * page, so no cached data, live feed or pending request can carry over to another workspace.
  */
+import { cookieKeyHeader } from './cookie-key';
 import type { SignInOptions } from './types';
 
 const KEY = 'workspace';
@@ -10,9 +11,11 @@ const LATEST = '*';
 
 let current: string | undefined;
 
-/** The header that selects this tab's session among the browser's cookies. */
-export const workspaceHeader = (): Record<string, string> =>
-  current ? { 'X-Control-Plane-Workspace': current } : {};
+/** The headers that select and decrypt this tab's session among the browser's cookies. */
+export const sessionHeaders = (): Record<string, string> => ({
+  ...cookieKeyHeader(),
+  ...(current ? { 'X-Control-Plane-Workspace': current } : {}),
+});
 
 const valid = (id: string | null | undefined) => (id && /^[a-z0-9-]{1,63}$/.test(id) ? id : undefined);
 

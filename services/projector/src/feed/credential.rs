@@ -5,11 +5,8 @@ use std::{
     time::Duration,
 };
 
-use auth::{cookie::WORKSPACE_HEADER, principals::Principal};
-use axum::http::{
-    HeaderMap,
-    header::{AUTHORIZATION, COOKIE},
-};
+use auth::principals::{CREDENTIAL_HEADERS, Principal};
+use axum::http::HeaderMap;
 use edge::http::admission::Authenticator;
 use tokio::time::Instant;
 
@@ -31,8 +28,8 @@ pub struct Credential {
 
 impl Credential {
     pub fn of(api: &Api, principal: &Principal, headers: &HeaderMap) -> Self {
-        let credential_headers = [AUTHORIZATION, COOKIE, WORKSPACE_HEADER].into_iter();
-        let credential_headers = credential_headers
+        let credential_headers = CREDENTIAL_HEADERS
+            .into_iter()
             .filter_map(|name| headers.get(&name).cloned().map(|value| (name, value)));
         Self {
             authenticator: Arc::clone(&api.authenticator),

@@ -69,6 +69,43 @@ async fn code(response: Response) -> (u16, String) {
 }
 
 #[tokio::test]
+async fn listing_binds_the_sessions_of_all_workspaces_once() {
+    let world = World::new();
+    let projector = world.projector().await;
+    let mut browser = Browser::new(projector.address);
+    let token = token_of(READER);
+    browser.cookie = Some(format!(
+        "control-plane={token}; control-plane.earlier={token}"
+    ));
+    let with_key = async |browser: &Browser, path| {
+        let request = browser.request(Method::GET, path);
+        request
+            .header("x-control-plane-cookie-key", "7".repeat(64))
+            .send()
+            .await
+            .unwrap()
+    };
+    let listed = with_key(&browser, "/session").await;
+    let cookies: Vec<_> = listed
+        .headers()
+        .get_all("set-cookie")
+        .iter()
+        .map(|it| it.to_str().unwrap().split_once(';').unwrap().0)
+        .collect();
+    assert_eq!(cookies.len(), 3);
+    assert!(cookies.iter().all(|it| !it.contains(&token)));
+    browser.cookie = Some(cookies.join("; "));
+    assert_eq!(browser.get("/v1/me").await.status(), 401);
+    assert_eq!(with_key(&browser, "/v1/me").await.status(), 200);
+    assert!(
+        !with_key(&browser, "/session")
+            .await
+            .headers()
+            .contains_key("set-cookie")
+    );
+}
+
+#[tokio::test]
 async fn browser_signs_in_queries_and_signs_out() {
     let world = World::new();
     let projector = world.projector().await;

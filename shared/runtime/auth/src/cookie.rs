@@ -3,6 +3,8 @@
 //! [`SESSION`] contains the browser's latest session. To be signed in to several workspaces, a browser also has one
 //! [`workspace_session`] cookie for each, and selects one per request with [`WORKSPACE_HEADER`].
 
+pub mod binding;
+
 use std::{borrow::Cow, collections::BTreeSet};
 
 use axum::http::{HeaderMap, HeaderName, HeaderValue, header::COOKIE};
@@ -117,10 +119,11 @@ pub fn session_header(session: &str, is_encrypted: bool) -> Result<HeaderValue, 
 /// Returns the value of the selected session cookie: a token or an encrypted session. A request that selects a
 /// workspace never falls back to another session, so it cannot act in a workspace other than the one displayed.
 pub fn token(headers: &HeaderMap) -> Option<String> {
-    let Some(selected) = headers.get(WORKSPACE_HEADER) else {
-        return SESSION.value(headers);
+    let cookie = match headers.get(WORKSPACE_HEADER) {
+        Some(selected) => workspace_session(&selected.to_str().ok()?.parse().ok()?),
+        None => SESSION,
     };
-    workspace_session(&selected.to_str().ok()?.parse().ok()?).value(headers)
+    binding::open(cookie.value(headers)?, headers)
 }
 
 /// Returns whether the request has any session cookie.

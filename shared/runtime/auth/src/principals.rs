@@ -50,7 +50,7 @@ use host::process::Host;
 use self::{document::File, recorded::Recorded, roster::Roster, tasks::TaskTokens};
 pub use self::{
     document::{Credential, Declarations, Document, PrincipalsError, token, token_hash},
-    header::{Unauthenticated, bearer, request_token},
+    header::{CREDENTIAL_HEADERS, Unauthenticated, bearer, request_token},
     principal::Principal,
     tasks::{EndedTask, task_token},
 };

@@ -17,6 +17,7 @@ const CHARS_MIN: usize = 32;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Purpose {
     Session,
+    CookieBinding,
     SignIn,
     Delegation,
     AccessToken,
@@ -28,6 +29,7 @@ impl Purpose {
     fn bytes(self) -> &'static [u8] {
         match self {
             Self::Session => b"control-plane session 1",
+            Self::CookieBinding => b"control-plane cookie binding 1",
             Self::SignIn => b"control-plane sign-in 1",
             Self::Delegation => b"control-plane delegation 1",
             Self::AccessToken => b"control-plane access token 1",

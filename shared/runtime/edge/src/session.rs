@@ -101,6 +101,13 @@ struct Sessions {
     encryption: Encryption,
 }
 
+impl Sessions {
+    /// See [`cookie::binding::bind`].
+    fn bind(&self, session: &str, headers: &HeaderMap) -> Option<String> {
+        cookie::binding::bind(session, headers, self.authenticator.random_bytes())
+    }
+}
+
 /// Returns the sign-in and sign-out routes.
 pub fn routes(shared_authenticator: Arc<Authenticator>, encryption: Encryption) -> Router {
     let others = async || HttpRejection::method_not_allowed("GET, POST, DELETE");
@@ -165,6 +172,7 @@ async fn sign_in(
     parts.headers.insert(AUTHORIZATION, header);
     sessions.authenticator.admit(&Caller::of(&parts)).await?;
     let session = sessions.authenticator.create_session(token).await?;
+    let session = sessions.bind(&session, &parts.headers).unwrap_or(session);
     let cookie = cookie::session_header(&session, sessions.encryption.is_encrypted(&parts.headers));
     let cookie = cookie.map_err(|error| one_finding("/token", INVALID_VALUE, error.to_string()))?;
     Ok(with_cookies(StatusCode::NO_CONTENT, [cookie]))

@@ -3,6 +3,7 @@
 
 use std::net::SocketAddr;
 
+use auth::principals::CREDENTIAL_HEADERS;
 use axum::{
     body::Bytes,
     http::{HeaderMap, Method, StatusCode, header::CONTENT_TYPE},
@@ -22,14 +23,6 @@ use serde::{Deserialize, de::DeserializeOwned};
 use serde_json::Value;
 
 use crate::up::gateway::{RESPONSE_TIMEOUT, Upstreams};
-
-/// The headers that identify a caller.
-const CREDENTIAL_HEADERS: [&str; 4] = [
-    "authorization",
-    "cookie",
-    "x-control-plane-console",
-    "x-control-plane-workspace",
-];
 
 pub enum Rejection {
     Problem(Box<Problem>),
@@ -56,7 +49,7 @@ impl Caller {
         csrf::check(method, headers)?;
         let credentials = headers
             .iter()
-            .filter(|(name, _)| CREDENTIAL_HEADERS.contains(&name.as_str()));
+            .filter(|(name, _)| CREDENTIAL_HEADERS.contains(name) || *name == csrf::CONSOLE_HEADER);
         let session = Session {
             upstreams: upstreams.clone(),
             headers: credentials

@@ -2,13 +2,24 @@
 
 use std::{borrow::Cow, time::Duration};
 
-use axum::http::{HeaderMap, header::AUTHORIZATION};
+use axum::http::{
+    HeaderMap, HeaderName,
+    header::{AUTHORIZATION, COOKIE},
+};
 use contracts::problem::{Code, Problem};
 
 use crate::{cookie, identity::InvalidToken};
 
 /// The minimum token length. Every text encoding of 32 bytes is longer than this.
 const TOKEN_CHARS_MIN: usize = 32;
+
+/// The headers that [`request_token`] reads.
+pub const CREDENTIAL_HEADERS: [HeaderName; 4] = [
+    AUTHORIZATION,
+    COOKIE,
+    cookie::WORKSPACE_HEADER,
+    cookie::binding::KEY_HEADER,
+];
 
 /// Why authentication failed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]

@@ -14,7 +14,7 @@ use crate::http::single_header;
 
 /// The header required on state-changing requests. A cross-origin page cannot send it unless this service allows
 /// it.
-const CONSOLE_HEADER: &str = "x-control-plane-console";
+pub const CONSOLE_HEADER: &str = "x-control-plane-console";
 
 /// The header in which the browser reports whether the request is same-origin.
 const FETCH_SITE_HEADER: &str = "sec-fetch-site";

@@ -1,7 +1,8 @@
 //! The sessions of a browser that is signed in to several workspaces.
 //!
 //! Every sign-in sets the same cookie. The console then lists the sessions, which copies that cookie to the cookie
-//! of its workspace, so that it survives the next sign-in. This also covers sessions created by earlier releases.
+//! of its workspace, so that it survives the next sign-in. Listing also [binds](cookie::binding) the sessions that a
+//! provider's redirect or an earlier release created.
 
 use auth::cookie;
 use axum::http::{HeaderMap, HeaderValue, header::AUTHORIZATION, request::Parts};
@@ -33,15 +34,14 @@ pub async fn list(sessions: &Sessions, mut parts: Parts) -> Result<SignedIn, Htt
     let mut workspaces = cookie::workspaces(headers);
     let mut latest = None;
     let mut cookies = Vec::new();
-    if let Some(session) = cookie::SESSION.value(headers)
+    let mut session = cookie::SESSION.value(headers);
+    if let Some(bound) = session.as_ref().and_then(|it| sessions.bind(it, headers)) {
+        cookies.push(set_cookie(&cookie::SESSION, &bound, is_encrypted)?);
+        session = Some(bound);
+    }
+    if session.is_some()
         && let Some(workspace) = authenticate(sessions, &parts).await?
     {
-        let own = cookie::workspace_session(&workspace);
-        if own.value(headers).as_ref() != Some(&session) {
-            let header = own.header(&session, is_encrypted);
-            cookies
-                .push(header.map_err(|error| one_finding("", INVALID_VALUE, error.to_string()))?);
-        }
         workspaces.retain(|it| *it != workspace);
         workspaces.push(workspace.clone());
         latest = Some(workspace);
@@ -50,12 +50,36 @@ pub async fn list(sessions: &Sessions, mut parts: Parts) -> Result<SignedIn, Htt
     for oldest in workspaces.drain(..excess).take(WORKSPACES_MAX) {
         cookies.extend(cookie::workspace_session(&oldest).removal_headers(is_encrypted));
     }
+    for workspace in &workspaces {
+        let own = cookie::workspace_session(workspace);
+        let stored = own.value(headers);
+        let replacement = if latest.as_ref() == Some(workspace) {
+            session.clone()
+        } else {
+            stored.as_ref().and_then(|it| sessions.bind(it, headers))
+        };
+        if let Some(value) = &replacement
+            && replacement != stored
+        {
+            cookies.push(set_cookie(&own, value, is_encrypted)?);
+        }
+    }
     workspaces.sort();
     Ok(SignedIn {
         workspaces,
         latest,
         cookies,
     })
+}
+
+fn set_cookie(
+    cookie: &cookie::CookieDefinition,
+    value: &str,
+    is_encrypted: bool,
+) -> Result<HeaderValue, Problem> {
+    cookie
+        .header(value, is_encrypted)
+        .map_err(|error| one_finding("", INVALID_VALUE, error.to_string()))
 }
 
 /// Returns the workspace of the request's session, or `None` if the session is no longer valid.

@@ -40,6 +40,24 @@ fn a_token_round_trips_through_the_cookie() {
 }
 
 #[test]
+fn a_bound_cookie_opens_only_with_its_key() {
+    let key = |digit: &str| headers(&[("x-control-plane-cookie-key", &digit.repeat(64))]);
+    let long = format!("{}.{TOKEN}", "x".repeat(3900));
+    for token in [TOKEN, &long, &format!("{}{TOKEN}", "€".repeat(40))] {
+        let bound = cookie::binding::bind(token, &key("1"), [7; 32]).unwrap();
+        assert!(!bound.contains(TOKEN));
+        assert_eq!(cookie::binding::bind(&bound, &key("2"), [8; 32]), None);
+        let open = |mut request: HeaderMap| {
+            request.extend(kept(&cookie::session_header(&bound, false).unwrap()));
+            cookie::token(&request)
+        };
+        assert_eq!(open(key("1")).unwrap(), token);
+        assert_eq!(open(key("2")), None);
+        assert_eq!(open(HeaderMap::new()), None);
+    }
+}
+
+#[test]
 fn a_cookie_is_host_only_and_hidden_from_scripts() {
     let plain = cookie::session_header(TOKEN, false).unwrap();
     let wanted = format!("control-plane={TOKEN}; HttpOnly; SameSite=Strict; Path=/");
