@@ -228,6 +228,7 @@ pub(crate) async fn dispatch_command(
         OperationName::ConnectionStart => execute(call, input, connection::start).await,
         OperationName::ConnectionAdd => execute(call, input, connection::add).await,
         OperationName::ConnectionRevoke => execute(call, input, connection::revoke).await,
+        OperationName::ConnectionDecline => execute(call, input, connection::decline).await,
         OperationName::WorkspaceCreate => execute(call, input, workspace::create).await,
         OperationName::TaskOpen => execute(call, input, task::open).await,
         OperationName::TaskContinue => execute(call, input, task::add_request).await,

@@ -1,4 +1,4 @@
-//! `controlPlane.connection.start`, `.add` and `.revoke`
+//! `controlPlane.connection.start`, `.add`, `.revoke` and `.decline`
 //!
 //! The tool's bridge obtains and stores the credential. Intake only establishes who the user is, and records the result.
 
@@ -7,19 +7,23 @@ use contracts::{
     connection::{ACCOUNT_CHARS_MAX, BridgeCommand, BridgeReply, BridgeRequest, HOSTS_MAX, Proof},
     ids::{ConnectionId, SkillKey},
     operations::connection::{
-        AddInput, ChangeOutput, RevokeInput, StartInput, StartOutput, VALUE_BYTES_MAX,
+        AddInput, ChangeOutput, DeclineInput, DeclineOutput, RevokeInput, StartInput, StartOutput,
+        VALUE_BYTES_MAX,
     },
     problem::{Code, Problem},
     subject::AggregateId,
 };
-use domain::principal::{
-    PrincipalHistory,
-    connections::{Change, NewCredential, Rejection},
+use domain::{
+    execution::{Execution, intake},
+    principal::{
+        PrincipalHistory,
+        connections::{Change, NewCredential, Rejection},
+    },
 };
 use host::bridges;
 use reqwest::Url;
 
-use crate::{call::Call, commit::Decision, history::History};
+use crate::{call::Call, commit::Decision, error_response::IntoProblem, history::History};
 
 pub(crate) async fn start(call: &Call<'_>, input: StartInput) -> Result<StartOutput, Problem> {
     let StartInput {
@@ -101,6 +105,38 @@ pub(crate) async fn revoke(call: &Call<'_>, input: RevokeInput) -> Result<Change
         })
     })
     .await
+}
+
+pub(crate) async fn decline(
+    call: &Call<'_>,
+    input: DeclineInput,
+) -> Result<DeclineOutput, Problem> {
+    check_request(call, &input.skill).await?;
+    let catalogue = call.catalogue().await?;
+    let by = call.actor();
+    let decide = |history: &History<Execution>, now| {
+        let Some(state) = history.state().valid_state() else {
+            return Ok(Vec::new());
+        };
+        let need = state.connection_need(&input.skill, &catalogue);
+        let Some(need) = need.filter(|it| it.user == by.id) else {
+            return Ok(Vec::new());
+        };
+        if state.stop.is_some() {
+            let detail = "this call undoes an earlier one, and cannot be declined: connect, or let it expire";
+            return Err(Problem::new(Code::ConnectionFailed, detail));
+        }
+        let reason = format!("the user declined to {}", need.describe());
+        intake::cancel(state, by, Some(&reason), now).map_err(IntoProblem::problem)
+    };
+    let committed = call
+        .commit(&call.execution(input.execution_id), decide)
+        .await?;
+    Ok(DeclineOutput {
+        changed: committed.appended,
+        // The position of someone else's execution would reveal that it exists.
+        position: committed.appended.then(|| committed.history.position()),
+    })
 }
 
 async fn check_request(call: &Call<'_>, skill: &SkillKey) -> Result<(), Problem> {

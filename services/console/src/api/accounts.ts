@@ -3,6 +3,7 @@ import { invoke } from './invoke';
 
 const PAGE = '/accounts';
 const KEY = 'account-sign-in';
+const LINK_KEY = 'account-link';
 
 /** What the user agreed to before leaving the console. */
 export interface Consent {
@@ -18,9 +19,13 @@ export async function startSignIn(consent: Consent): Promise<boolean> {
   });
   if (!url) return false;
   sessionStorage.setItem(KEY, JSON.stringify(consent));
+  sessionStorage.setItem(LINK_KEY, location.search);
   location.assign(url);
   return true;
 }
+
+/** Returns the page on which the sign-in started, where the user can try again or decline. */
+export const startingPage = () => PAGE + (sessionStorage.getItem(LINK_KEY) ?? '');
 
 /** Completes the sign-in that returned with this query string, and returns the tool's name. */
 export async function finishSignIn(callback: string): Promise<string> {

@@ -1,6 +1,6 @@
 /** The user's own accounts at tools. Connect links and the tools' sign-in pages lead here. */
 import { useEffect, useState } from 'preact/hooks';
-import { finishSignIn } from '../api/accounts';
+import { finishSignIn, startingPage } from '../api/accounts';
 import { ApiError, errorMessage, me } from '../api/client';
 import { invoke } from '../api/invoke';
 import { useFeed } from '../api/shared-feed';
@@ -44,6 +44,7 @@ export function Accounts() {
       (error) => {
         setNotice('');
         setFailure(errorMessage(error));
+        go(startingPage(), 'replace');
       },
     );
   }, []);

@@ -334,7 +334,7 @@ impl Desk {
                 raised(&self.world, &real[EXECUTION]).await;
                 real
             }
-            "connection.start" | "connection.add" | "connection.revoke" => {
+            "connection.start" | "connection.add" | "connection.revoke" | "connection.decline" => {
                 let mut manifest = examples::input(OperationName::SkillInstall)["manifest"].take();
                 manifest["skill"] =
                     json!({ "key": "calendar", "version": "1.0.0", "entryPoint": "nats:desk" });

@@ -239,6 +239,10 @@ pub fn refused(shown: &Shown, operation: OperationName) -> (Request, Code) {
             Request::of("submitter", json!({ "skill": "nothing" })),
             Code::SkillNotFound,
         ),
+        OperationName::ConnectionDecline => {
+            let input = json!({ "skill": "nothing", "executionId": contracts::registry::examples::EXECUTION });
+            (Request::of("submitter", input), Code::SkillNotFound)
+        }
         OperationName::ConnectionList => (Request::of("reporter", json!({})), Code::Forbidden),
         OperationName::PrincipalRevoke
         | OperationName::PrincipalReinstate

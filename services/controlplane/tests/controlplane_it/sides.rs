@@ -352,6 +352,7 @@ pub const NAMES_NOTHING: [Op; 49] = [
     Op::ConnectionStart,
     Op::ConnectionAdd,
     Op::ConnectionRevoke,
+    Op::ConnectionDecline,
     Op::ConnectionList,
     Op::ErasureCancel,
     Op::ErasureList,

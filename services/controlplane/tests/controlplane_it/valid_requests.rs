@@ -329,6 +329,14 @@ pub async fn valid(
                 .await;
             Request::of("admin", json!({ "skill": skill }))
         }
+        OperationName::ConnectionDecline => {
+            let skill = stage.install_personal_tool().await;
+            let execution = contracts::registry::examples::EXECUTION;
+            Request::of(
+                "submitter",
+                json!({ "skill": skill, "executionId": execution }),
+            )
+        }
         OperationName::ConnectionList => Request::of("submitter", json!({})),
         OperationName::PrincipalReinstate => {
             let input = json!({ "principalId": "acme:7f1c" });

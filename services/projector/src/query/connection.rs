@@ -53,11 +53,12 @@ pub async fn list(
         .collect();
     let mut items = Vec::new();
     for skill in keys {
-        let need = waiting
+        let (execution_id, need) = waiting
             .iter()
-            .filter_map(|it| it.valid_state()?.connection_need(skill, &catalogue))
+            .filter_map(Execution::valid_state)
+.filter_map(|it| Some((it.id, it.connection_need(skill, &catalogue)?)))
             // A host's request is shown only to a user who follows its link.
-            .find(|it| input.execution_id.is_some() || (it.user == *user && it.hosts.is_empty()));
+            .find(|(_, it)| input.execution_id.is_some() || (it.user == *user && it.hosts.is_empty())).unzip();
         if need.as_ref().is_some_and(|it| it.user != *user) {
             let detail =
                 format!("this link is for another user, and you are signed in as `{user}`");
@@ -70,6 +71,7 @@ pub async fn list(
                 skill: skill.clone(),
                 connection: connection.cloned(),
                 need,
+                execution_id,
             });
         }
     }

@@ -11,7 +11,12 @@ export const browser = await chromium.launch({
   executablePath: execFileSync('which', ['chromium'], { encoding: 'utf8' }).trim(),
   args: ['--disable-gpu', '--disable-quic', '--disable-background-networking', '--disable-component-update'],
 });
-const landing = await listen((_, response) => response.end('signed in'));
+/** The `Cookie` header that the browser last sent to a client's callback. */
+export let callbackCookies;
+const landing = await listen((request, response) => {
+  callbackCookies = request.headers.cookie;
+  response.end('signed in');
+});
 
 export class Agent {
   async connect(url, options) {
@@ -67,6 +72,16 @@ export class Person extends Agent {
     await this.page.getByText(text).first().waitFor();
     const { SCREENSHOTS } = process.env;
     if (SCREENSHOTS) await this.page.screenshot({ path: `${SCREENSHOTS}/${text.replace(/\W+/g, '-')}.png` });
+  }
+
+  /** Calls an operation with the console's session. */
+  async invoke(operation, data) {
+    const key = await this.page.evaluate(() => localStorage.getItem('cookie-key'));
+    const response = await this.page.request.post(new URL(`/v1/${operation}`, this.page.url()).href, {
+      headers: { 'X-Control-Plane-Console': '1', 'X-Control-Plane-Cookie-Key': key },
+      data,
+    });
+    return response.json();
   }
 
   /** Completes the pages of an `oidc-provider`. */

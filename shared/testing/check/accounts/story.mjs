@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { promisify } from 'node:util';
-import { Agent, browser, Person } from './people.mjs';
+import { Agent, browser, callbackCookies, Person } from './people.mjs';
 import { companyProvider, hostedNotes, secrets } from './servers.mjs';
 
 const home = resolve('home');
@@ -161,6 +161,14 @@ const parts = {
     };
     assert.match((await (await inTask()).call('notes__list')).text, /acts for no user/);
     const agent = await inTask('--end-user', 'acme:first');
+    const unwanted = await agent.call('notes__add', { text: 'unwanted' }, 'connectUrl');
+    const decline = (person) => person.invoke('connection.decline', { skill: 'notes', executionId: unwanted.id });
+    assert.deepEqual(await decline(second), { changed: false });
+    await first.page.goto(unwanted.connectUrl);
+    await first.click('Decline');
+    await first.sees('The call was cancelled');
+    assert.match((await agent.follow(unwanted)).text, /declined to let/);
+    assert.deepEqual(await decline(first), { changed: false });
     const call = await agent.call('notes__list', {}, 'connectUrl');
     await first.page.goto(call.connectUrl);
     await first.sees('wants to use this account');
@@ -168,11 +176,8 @@ const parts = {
     assert.equal((await agent.follow(call)).text, '["one"]');
     await first.sees('can use this account');
     const write = await agent.call('notes__add', { text: 'own' }, 'approvalUrl');
-    const vote = await first.page.request.post(`${url}/v1/execution.approve`, {
-      headers: { 'X-Control-Plane-Console': '1' },
-      data: { executionId: write.id, stepId: 'call' },
-    });
-    assert.equal((await vote.json()).code, 'REQUESTER_CANNOT_APPROVE');
+    const vote = await first.invoke('execution.approve', { executionId: write.id, stepId: 'call' });
+    assert.equal(vote.code, 'REQUESTER_CANNOT_APPROVE');
     await run('evidence', 'get', call.id, '--output', 'evidence.json');
     await run('evidence', 'verify', 'evidence.json');
   },
@@ -212,6 +217,9 @@ const parts = {
       await third.sees('act for you?');
       await third.click('Allow');
     });
+    assert.match(callbackCookies, /control-plane=/);
+    assert(!callbackCookies.includes(token), "the client received its user's token");
+    assert.equal((await fetch(`${url}/v1/me`, { headers: { Cookie: callbackCookies } })).status, 401);
     await third.page.goto(`${url}/accounts`);
     await third.connectAccount('Connect', 'third-notes');
     assert.deepEqual(await third.notes(), []);

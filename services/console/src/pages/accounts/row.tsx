@@ -12,7 +12,7 @@ interface Props {
   changed: (notice: string) => void;
 }
 
-export function AccountRow({ item: { skill, connection, need }, changed }: Props) {
+export function AccountRow({ item: { skill, connection, need, executionId }, changed }: Props) {
   const [asksKey, setAsksKey] = useState(false);
   const [revoking, setRevoking] = useState<{ host?: string }>();
   const hosts = need?.hosts ?? [];
@@ -25,6 +25,11 @@ export function AccountRow({ item: { skill, connection, need }, changed }: Props
     if (onlyAllows) await add();
     else setAsksKey(!(await startSignIn({ skill, hosts })));
   });
+  const declining = useSubmit(async () => {
+    const result = executionId ? await invoke('connection.decline', { skill, executionId }) : undefined;
+    changed(result?.changed ? 'The call was cancelled.' : 'The call is no longer waiting.');
+  });
+  const problem = declining.failure || failure;
   const revoke = async () => {
     const host = revoking?.host;
     await invoke('connection.revoke', { skill, host });
@@ -69,9 +74,9 @@ export function AccountRow({ item: { skill, connection, need }, changed }: Props
             </button>
           </p>
         ))}
-        {failure && (
+        {problem && (
           <p role="alert">
-            <Message text={failure} />
+            <Message text={problem} />
           </p>
         )}
       </div>
@@ -83,6 +88,11 @@ export function AccountRow({ item: { skill, connection, need }, changed }: Props
       >
         {onlyAllows ? 'Allow' : connectLabel}
       </button>
+      {need && (
+        <button type="button" disabled={declining.isBusy} onClick={declining.submit}>
+          Decline
+        </button>
+      )}
       {connection && (
         <button type="button" onClick={() => setRevoking({})}>
           Disconnect…

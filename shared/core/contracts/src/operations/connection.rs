@@ -56,6 +56,20 @@ message! {
         position: Positions,
     }
 
+    /// `controlPlane.connection.decline`: Cancels an execution that is waiting for the caller's account, whoever submitted
+    /// it. Only a user can call it. Not in the reference contract.
+    input DeclineInput {
+        skill: SkillKey,
+        execution_id: ExecutionId,
+    }
+
+    output DeclineOutput {
+        /// False if the execution is not waiting for the caller's account at this tool.
+        changed: bool,
+    }, optional {
+        position: Positions,
+    }
+
     /// `controlPlane.connection.list`: Lists the tools that run with personal accounts, and the caller's connections
     /// to them. Only a user can call it. Not in the reference contract.
     input ListInput {}, optional {
@@ -75,5 +89,7 @@ message! {
         connection: Connection,
         /// Present while the execution `executionId`, or else one of the caller's own, is waiting for the caller.
         need: ConnectionNeed,
+        /// The execution that has this need.
+        execution_id: ExecutionId,
     }
 }

@@ -58,7 +58,7 @@ operation_names! {
         PrincipalAdd, PrincipalChange, PrincipalRotate, PrincipalRevoke, PrincipalReinstate,
         PrincipalGet, PrincipalList,
     },
-    connections::{ConnectionStart, ConnectionAdd, ConnectionRevoke, ConnectionList},
+    connections::{ConnectionStart, ConnectionAdd, ConnectionRevoke, ConnectionDecline, ConnectionList},
     workspaces::{WorkspaceCreate, WorkspaceList},
     tasks::{
         TaskOpen, TaskContinue, TaskSubtaskOpen, TaskDeclare, TaskGet, TaskList, TaskApprovalRevoke,

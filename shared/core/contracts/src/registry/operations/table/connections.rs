@@ -7,6 +7,7 @@ use crate::{
     operations::connection,
     problem::Code,
     registry::{
+        examples::EXECUTION,
         grant::Grant,
         operations::declare::{command, operations, query},
         section::Section,
@@ -36,6 +37,14 @@ operations! {
             errors: &[Code::SkillNotFound],
             emits: &[EventName::ConnectionChanged],
             example: || json!({ "skill": EXAMPLE_SKILL }),
+        }
+    ConnectionDecline = "controlPlane.connection.decline", connection::DeclineInput => connection::DeclineOutput,
+        command(Grant::SkillRead) {
+            section: Section::Extension,
+            idempotent: true,
+            errors: &[Code::SkillNotFound, Code::ConnectionFailed],
+            emits: &[EventName::CancelRequested],
+            example: || json!({ "skill": EXAMPLE_SKILL, "executionId": EXECUTION }),
         }
     ConnectionList = "controlPlane.connection.list", connection::ListInput => connection::ListOutput,
         query(Grant::SkillRead) {
