@@ -43,10 +43,7 @@ use telemetry::{
 };
 use tokio::{sync::mpsc, time::Instant};
 
-pub use self::{
-    question::{PendingQuestion, follow_up},
-    recheck::is_outdated,
-};
+pub use self::question::{PendingQuestion, follow_up};
 
 /// The parameters of an attempt, all of which were decided and stored beforehand.
 pub struct Call {
@@ -206,7 +203,7 @@ pub fn lost_outcome(message: &str) -> Outcome {
     failed(StepError::CallLost, message)
 }
 
-/// Returns the outcome of an attempt that was not dispatched because it [is outdated](is_outdated). The step then waits
+/// Returns the outcome of an attempt that was not dispatched because it [is outdated](domain::execution::steps::is_outdated). The step then waits
 /// for the hold, or is reevaluated.
 pub fn outdated_outcome() -> Outcome {
     let message =

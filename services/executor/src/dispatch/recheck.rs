@@ -1,43 +1,11 @@
 //! Checks that a started call may still be sent. A worker that receives it after a delay may begin the effect only then.
 
-use contracts::{
-    events::executor::{FailureCode, StepStarted},
-    hold::PROPAGATION_DELAY_MAX,
-    subject::AggregateId,
-};
-use domain::{
-    catalogue::Catalogue,
-    execution::{Execution, ExecutionState, steps},
-};
+use contracts::{events::executor::FailureCode, hold::PROPAGATION_DELAY_MAX, subject::AggregateId};
+use domain::execution::{Execution, steps::is_outdated};
 use host::aggregate;
 use tokio::time::Instant;
 
 use super::Call;
-
-/// Returns `true` if a started step [is stopped](ExecutionState::is_skill_stopped), the policy has changed, or a vote has lapsed.
-pub fn is_outdated(
-    state: &ExecutionState,
-    started: &StepStarted,
-    decided_on: &Catalogue,
-    current: &Catalogue,
-) -> bool {
-    let workspace = &state.workspace;
-    let step = state.run().zip(state.effective(&started.step_id));
-    let mut blocks = step
-        .into_iter()
-        .flat_map(|(run, step)| run.approval_requests(step.planned));
-    // A takeover is decided without consulting the policy, so it relies on the verdict of the attempt that it replaces.
-    let allowed_under = match state.run() {
-        Some(run) if started.takeover => run.verdict_policy(&started.step_id),
-        Some(_) | None => decided_on.policy_version(workspace),
-    };
-    state.is_skill_stopped(current, &started.pin)
-        || started
-            .batch_approval
-            .is_some_and(|id| blocks.clone().all(|it| it.opened.block_id != id))
-        || blocks.any(|it| steps::lapsed_vote(state, it, current).is_some())
-        || current.policy_version(workspace) != allowed_under
-}
 
 /// Why a call is sent again within its attempt.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -82,7 +50,9 @@ impl Call {
         if resend == Resend::Poll {
             let is_cancelled = step.compensates.is_none()
                 && state.stop_with_code(FailureCode::Cancelled).is_some();
-            return !is_cancelled && !state.is_skill_stopped(&catalogue, &self.started.pin);
+            return !is_cancelled
+                && !state.is_skill_stopped(&catalogue, &self.started.pin)
+                && !state.has_lost_connection(&self.started, &catalogue);
         }
         // Only the verifier can determine whether the task still covers the step.
         let needs_verdict = resend == Resend::Delayed && step.relies_on_task();

@@ -107,7 +107,7 @@ impl Driver<'_> {
         };
         let state = self.execution.state.valid_state();
         let has_changed =
-            state.is_some_and(|it| dispatch::is_outdated(it, started, catalogue, &current));
+            state.is_some_and(|it| steps::is_outdated(it, started, catalogue, &current));
         if !self.held.holds(cause, self.host.ack_wait) {
             // This process stalled for so long after storing the start event that the causing message may have
             // been redelivered. The process that receives it takes over the attempt.

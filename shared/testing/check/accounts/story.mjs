@@ -162,7 +162,8 @@ const parts = {
     assert.match((await (await inTask()).call('notes__list')).text, /acts for no user/);
     const agent = await inTask('--end-user', 'acme:first');
     const unwanted = await agent.call('notes__add', { text: 'unwanted' }, 'connectUrl');
-    const decline = (person) => person.invoke('connection.decline', { skill: 'notes', executionId: unwanted.id });
+    const decline = (person) =>
+      person.invoke('connection.decline', { skill: 'notes', executionId: unwanted.id });
     assert.deepEqual(await decline(second), { changed: false });
     await first.page.goto(unwanted.connectUrl);
     await first.click('Decline');

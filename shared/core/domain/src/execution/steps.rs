@@ -7,6 +7,7 @@
 //! * [`in_flight`]: what happens to an attempt that has started
 //! * [`lapsing`]: whether a vote no longer counts
 //! * [`offering`]: whether the step waits for its caller
+//! * [`outdated`]: whether a started call may still be sent
 //! * [`queueing`]: whether the step waits for a concurrency limit
 //! * [`skipping`]: whether the step is skipped
 //! * [`warnings`]: the warnings shown to its approvers
@@ -16,6 +17,7 @@ mod connecting;
 mod in_flight;
 mod lapsing;
 mod offering;
+mod outdated;
 mod permission;
 mod queueing;
 mod skipping;
@@ -58,6 +60,7 @@ pub(super) use self::{
 };
 pub use self::{
     lapsing::{lapsed_vote, unused_votes},
+    outdated::is_outdated,
     permission::Authorizer,
     waiting::{awaits_signal, is_wait_only, needs_no_call, wait_ends_at},
 };

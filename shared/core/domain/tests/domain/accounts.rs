@@ -8,7 +8,7 @@ use contracts::{
     subject::AggregateId,
 };
 use domain::{
-    execution::{attempt_outcome::Outcome, waits},
+    execution::{attempt_outcome::Outcome, steps::is_outdated, waits},
     principal::{
         PrincipalHistory,
         connections::{Change, NewCredential},
@@ -234,9 +234,8 @@ fn a_revoked_connection_stops_an_approved_call_and_a_resend() {
     };
     approved().disconnected().when_woken(1).then([WAITS]);
     let is_lost = |world: &World| {
-        world
-            .execution()
-            .has_lost_connection(&world.last(), &world.registry.catalogue)
+        let catalogue = &world.registry.catalogue;
+        is_outdated(world.execution(), &world.last(), catalogue, catalogue)
     };
     let running = approved().when_woken(1);
     assert!(!is_lost(&running));
