@@ -299,17 +299,23 @@ fn every_spelling_of_an_account_matches() {
     }
 }
 
+static WITHOUT_RULES: std::sync::LazyLock<(Plan, Engine)> = std::sync::LazyLock::new(|| {
+    let (plan, _) = compile(&[]);
+    let engine = Engine::load(&plan.bundle).unwrap();
+    (plan, engine)
+});
+
 proptest! {
     #![proptest_config(Config { cases: 48, rng_seed: RngSeed::Fixed(1), failure_persistence: None, max_shrink_iters: 200, ..Config::default() })]
 
     #[test]
     fn the_first_matching_rule_decides(rules in prop::collection::vec(rule(), 1..6), calls in prop::collection::vec(call(), 60)) {
-        let (empty, _) = compile(&[]);
+        let (empty, default_engine) = &*WITHOUT_RULES;
         let (plan, kept) = compile(&rules);
-        let engines = [&empty, &plan].map(|it| Engine::load(&it.bundle).unwrap());
-        let [without_rules, with_rules] = engines.each_ref().map(|it| Survey::new(it, |_| true));
+        let engine = Engine::load(&plan.bundle).unwrap();
+        let [without_rules, with_rules] = [default_engine, &engine].map(|it| Survey::new(it, |_| true));
         for call in &calls {
-            let default = decide(&empty, &without_rules, call).0;
+            let default = decide(empty, &without_rules, call).0;
             prop_assert_eq!(decide(&plan, &with_rules, call), evaluate(&kept, call, default), "{:?}\n{:#?}", call, kept);
         }
     }
