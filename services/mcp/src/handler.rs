@@ -44,8 +44,8 @@ const INSTRUCTIONS: &str = "Policy evaluates every tool call before it has an ef
     execution id and an approval link: get its result with `wait_for_result`, and do not call the tool \
     again. Use `submit_plan` for several steps that belong together, so that approvers see the whole plan.";
 
-const NOT_RUNNING: &str = "The control plane is not running, so nothing was done. Ask the user to run `controlplane up`, \
-    and then call the tool again.";
+const NOT_RUNNING: &str = "The control plane is not running, so nothing was done for this request. Earlier calls may have run. \
+    Ask the user to run `controlplane up`, and then repeat this request.";
 
 #[derive(Clone)]
 pub struct AgentServer {

@@ -21,7 +21,8 @@ use serde_json::{Map, Value, json};
 use crate::{
     call::{Outcome, Request},
     catalogue::{self, Selection},
-    result::{Replay, Response},
+    requests,
+    result::{Replay, Response, awaits_connection},
 };
 
 /// The `_meta` field of a resource list that maps each skill whose resources could not be listed to the reason.
@@ -104,6 +105,9 @@ pub async fn list(request: &Request) -> Result<ListResourcesResult, ErrorData> {
             return Err(ErrorData::internal_error("no worker is connected", None));
         }
         let output = run(request, action, Map::new()).await?;
+        if awaits_connection(&output.0) {
+            return Err(abandon_list(request, &output.0).await);
+        }
         parse::<ListResourcesResult>(request, action, &output)
     });
     let mut all = ListResourcesResult::with_all_items(Vec::new());
@@ -121,6 +125,14 @@ pub async fn list(request: &Request) -> Result<ListResourcesResult, ErrorData> {
         meta.0.insert(UNAVAILABLE.to_owned(), unavailable.into());
     }
     Ok(all)
+}
+
+/// Cancels a list that waits for an account. Clients list resources unasked, and never return for the result.
+async fn abandon_list(request: &Request, output: &GetOutput) -> ErrorData {
+    let reason = "the user has not connected an account";
+    let id = output.execution.execution_id;
+    requests::log_failure(requests::cancel(&request.api, id, reason.to_owned()).await);
+    ErrorData::internal_error(reason, None)
 }
 
 /// Reads a resource from the server with the longest matching URI prefix. Ties are tried in skill order.

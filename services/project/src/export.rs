@@ -285,6 +285,7 @@ fn mcp_tool(tools: &McpTools, converter: &mut Converter<'_>) -> Tool {
     Tool {
         sessions: is_shared.then_some(Sessions::Shared),
         sampling: tools.client.sampling,
+        legacy: tools.client.legacy,
         ..tool
     }
 }

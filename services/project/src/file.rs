@@ -92,6 +92,9 @@ pub struct Tool {
     /// Allows an MCP server to send prompts to the agent's model.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub sampling: bool,
+    /// Uses the MCP protocol from before 2026-07-28, for a server whose questions fail with "no back-channel".
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub legacy: bool,
     #[serde(skip_serializing_if = "Tls::is_default")]
     pub tls: Tls,
     /// Allows the server's name to resolve to a private address.

@@ -91,6 +91,7 @@ impl Entry<'_> {
             ("personal", !(tool.personal.is_off() || is_remote || is_mcp)),
             ("sessions", tool.sessions.is_some() && !is_mcp),
             ("sampling", tool.sampling && !is_mcp),
+            ("legacy", tool.legacy && !is_mcp),
             ("tls", !tool.tls.is_default() && !is_remote),
             ("only", !tool.only.is_empty() && tool.openapi.is_none()),
         ];
@@ -182,8 +183,8 @@ impl Entry<'_> {
         ));
         // A server may offer more tools to a client with sampling, and a user's key replaces a parameter of an API.
         let key_name = tool.openapi.as_ref().and(tool.personal.key_name());
-        if tool.sampling || key_name.is_some() {
-            return facts_digest(&(digest, tool.sampling, key_name));
+        if tool.sampling || tool.legacy || key_name.is_some() {
+            return facts_digest(&(digest, tool.sampling, tool.legacy, key_name));
         }
         digest
     }
@@ -289,6 +290,7 @@ impl Entry<'_> {
         McpClient {
             sessions: self.tool.sessions.unwrap_or(default.sessions),
             sampling: self.tool.sampling,
+            legacy: self.tool.legacy,
             ..default
         }
     }

@@ -32,7 +32,7 @@ pub struct McpClient {
     /// The maximum number of separate sessions. Default: 16 processes, or 256 sessions with a remote server.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub sessions_max: Option<NonZeroUsize>,
-    /// How long a separate session stays open without a call. Default: 30 minutes.
+    /// How long a separate session stays open without a call. Default: 24 hours.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub idle_timeout_ms: Option<u64>,
     /// Whether requests identify their requester in `_meta`.
@@ -47,6 +47,9 @@ pub struct McpClient {
     /// Whether the bridge declares support for MCP Apps, without which some servers omit their user interfaces.
     #[serde(skip_serializing_if = "is_false")]
     pub apps: bool,
+    /// Whether to use the protocol from before 2026-07-28, even if the server supports both.
+    #[serde(skip_serializing_if = "is_false")]
+    pub legacy: bool,
 }
 
 /// Which calls use the same session or process.

@@ -267,18 +267,24 @@ struct Handshake<'a> {
 
 impl Handshake<'_> {
     async fn negotiate(&self) -> Result<Service, OpenError> {
-        let newest = ClientLifecycleMode::Auto {
-            preferred_versions: vec![ProtocolVersion::V_2026_07_28],
-            legacy_version: Some(ProtocolVersion::V_2025_11_25),
-        };
-        let opened = match self.connect(newest).await {
-            // An older server may respond to the newer discovery request with any error, so fall back to the
-            // `initialize` handshake.
-            Err(OpenError::Handshake(_) | OpenError::Exited { .. } | OpenError::Credentials(_)) => {
-                self.connect(ClientLifecycleMode::Initialize).await
+        let is_legacy = self.endpoint.client.legacy;
+        let newest = if is_legacy {
+            ClientLifecycleMode::Initialize
+        } else {
+            ClientLifecycleMode::Auto {
+                preferred_versions: vec![ProtocolVersion::V_2026_07_28],
+                legacy_version: Some(ProtocolVersion::V_2025_11_25),
             }
-            opened => opened,
         };
+        let opened =
+            match self.connect(newest).await {
+                // An older server may respond to the newer discovery request with any error, so fall back to the
+                // `initialize` handshake.
+                Err(
+                    OpenError::Handshake(_) | OpenError::Exited { .. } | OpenError::Credentials(_),
+                ) if !is_legacy => self.connect(ClientLifecycleMode::Initialize).await,
+                opened => opened,
+            };
         // `rmcp` reports these statuses only as text.
         if let Kind::Http(connection) = &self.endpoint.kind
             && let Err(OpenError::Handshake(cause)) = &opened

@@ -29,7 +29,8 @@ use crate::{accounts::Account, file::Sessions};
 const PROCESSES_MAX_DEFAULT: usize = 16;
 const REMOTE_SESSIONS_MAX_DEFAULT: usize = 256;
 
-const IDLE_TIMEOUT_DEFAULT: Duration = Duration::from_mins(30);
+/// A session keeps its state for as long as its next call can wait for approval by default.
+const IDLE_TIMEOUT_DEFAULT: Duration = Duration::from_hours(24);
 
 /// At the limit, a session is replaced only after it has been idle for this long. An agent therefore keeps its state
 /// between consecutive calls, and a process that was slow to start is still there when its call is sent again.

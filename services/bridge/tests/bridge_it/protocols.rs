@@ -13,6 +13,7 @@ use axum::{
     response::{IntoResponse, Response, Sse, sse::Event},
     routing::{get, post},
 };
+use bridge::file::Tools;
 use futures::{
     StreamExt as _,
     channel::mpsc::{UnboundedSender, unbounded},
@@ -54,7 +55,7 @@ async fn stateless(Json(request): Json<Value>) -> Response {
             "ttlMs": 0, "cacheScope": "private",
         }),
         "tools/list" => {
-            json!({ "tools": [tool("book"), tool("lost"), tool("busy"), tool("whoami")] })
+            json!({ "tools": [tool("book"), tool("lost"), tool("busy"), tool("whoami"), tool("era")] })
         }
         "tools/call" => match params["name"].as_str().unwrap() {
             "busy" => {
@@ -64,6 +65,11 @@ async fn stateless(Json(request): Json<Value>) -> Response {
                 params["_meta"]["control-plane/caller"]["principal"]
                     .as_str()
                     .unwrap(),
+            ),
+            "era" => text(
+                params["_meta"]["io.modelcontextprotocol/protocolVersion"]
+                    .as_str()
+                    .unwrap_or("legacy"),
             ),
             "lost" => task(&json!("lost"), "task", "working"),
             _ if params["requestState"] == "asked" => task(
@@ -236,4 +242,19 @@ async fn older_server() -> Served {
         .route("/mcp", get(open_stream))
         .route("/messages", post(receive_message));
     attach(routes.with_state(Stream::default())).await
+}
+
+#[tokio::test]
+async fn a_server_with_both_protocols_gets_the_newer_one_unless_it_is_marked_as_legacy() {
+    let address = listen(Router::new().route("/mcp", post(stateless))).await;
+    let server = json!({ "http": { "url": format!("http://{address}/mcp"), "private": true } });
+    for (legacy, era) in [(false, "2026-07-28"), (true, "legacy")] {
+        let Tools::Mcp(mut tools) = discover(server.clone()).await else {
+            panic!("not an MCP server");
+        };
+        tools.client.legacy = legacy;
+        let bridge = Served::with(Tools::Mcp(tools)).await;
+        assert_eq!(bridge.call_as("first", "era").await["output"]["text"], era);
+        bridge.done().await;
+    }
 }

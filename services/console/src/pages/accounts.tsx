@@ -58,7 +58,7 @@ export function Accounts() {
     <>
       <PageHeader
         title="Connected accounts"
-        description={`These tools use your own account when an agent acts for ${me.value?.id}. Agents never see your credentials.`}
+        description={`These tools use your own account when an agent acts for ${me.value?.id}. Agents never see your credentials. Approvers, operators and auditors can read what the tools return.`}
       />
       {status && !isRejected && !isLoading && (
         <p class="accounts-notice" role="status">

@@ -81,10 +81,15 @@ function Decision({ prompt }: { prompt: ConsentPrompt }) {
       )}
       {who?.type === 'user' && !canAllow && !BUILT_IN_USERS.includes(who.id) && (
         <p>
-          Ask your administrator for the role <code>submitter</code>, and then reload this page. In{' '}
+          Ask your administrator for the role <code>agent</code>, and then reload this page. In{' '}
           <code>controlplane.yaml</code>, it goes under <code>people</code>:{' '}
-          <code>{who.id}: [approver, submitter]</code>.
+          <code>{who.id}: [approver, agent]</code>.
         </p>
+      )}
+      {!who && (
+        <a class="button main" href={signIn}>
+          Sign in to continue
+        </a>
       )}
       {!canAllow && (
         <>
@@ -97,11 +102,6 @@ function Decision({ prompt }: { prompt: ConsentPrompt }) {
         </>
       )}
       {errorText && <p role="alert">{errorText}</p>}
-      {!who && (
-        <a class="button main" href={signIn}>
-          Sign in to continue
-        </a>
-      )}
       {canAllow && (
         <button type="button" class="main" onClick={() => allowClient(location.search).then(finish, report)}>
           Allow

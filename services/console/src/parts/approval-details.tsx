@@ -84,7 +84,10 @@ export function Notices({ item }: { item: ApprovalSummary }) {
         <p class="notice">This call is on hold, and will not start until an operator lifts the hold.</p>
       )}
       {item.quorumUnreachable && (
-        <p class="notice">Too few users can approve this call. Add an eligible approver, or reject it.</p>
+        <p class="notice">
+          Too few users can approve this call. Give a user its grant, or cancel it and submit it again under
+          the current rules.
+        </p>
       )}
     </>
   );

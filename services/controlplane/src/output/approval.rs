@@ -246,7 +246,7 @@ fn warnings(item: &ApprovalSummary) -> impl Iterator<Item = &'static str> {
         ),
         (
             item.quorum_unreachable,
-            "too few users can approve this step: add an eligible approver, or reject it",
+            "too few users can approve this step: give a user its grant, or cancel it and submit it again under the current rules",
         ),
     ];
     let warnings = warnings.into_iter();

@@ -231,6 +231,10 @@ fn unknown(sources: Sources<'_>, step: &StepSummary) -> Described {
         }
         None => "Outcome unknown".to_owned(),
     };
+    let voters = approvers(sources, step);
+    if step.approval.is_none() && !voters.is_empty() {
+        reasons.add_detail(sources, &format!("Approved by {}", list(&voters, "and")));
+    }
     Described {
         at: step.may_have_been_done.as_ref().map(|it| it.since),
         ..Described::new(Outcome::Unknown, text, reasons)
