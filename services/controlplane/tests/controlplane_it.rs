@@ -103,6 +103,8 @@ mod released;
 mod remote_audit;
 #[path = "controlplane_it/remote_users.rs"]
 mod remote_users;
+#[path = "controlplane_it/restore_drill.rs"]
+mod restore_drill;
 #[path = "controlplane_it/revocation.rs"]
 mod revocation;
 #[path = "controlplane_it/schema_validation.rs"]

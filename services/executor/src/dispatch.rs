@@ -156,6 +156,11 @@ impl Call {
     }
 
     async fn outcome(&self) -> Outcome {
+        if self.started.may_have_run {
+            let message =
+                "the call was not sent, because it may have run between a backup and its restore";
+            return failed(StepError::Restored, message);
+        }
         let Some(skill) = self.catalogue.skill(&self.workspace, &self.step.uses) else {
             // Unreachable in practice: the step was started only because the catalog contained its skill.
             return failed(StepError::SkillMissing, "the skill is not in the catalog");

@@ -153,6 +153,7 @@ async fn handle_request(
             }
             response
         })
+        .map_err(|problem| http::epoch::problem(&intake.host, problem))
         .map_err(|problem| match execution_id {
             Some(execution_id) => problem.with_instance(execution_path(execution_id)).into(),
             None => problem.into(),
@@ -185,6 +186,7 @@ pub(crate) async fn dispatch_command(
             let input = input::parse(operation.entry(), input)?;
             let key = intent::read_idempotency_key(call)?;
             Ok(created(
+                &call.intake.host,
                 &intent::result::submit_and_wait(call, input, key).await?,
             ))
         }
@@ -261,7 +263,7 @@ async fn execute<'a, I: DeserializeOwned, O: Serialize, F: Future<Output = Resul
     handler: impl FnOnce(&'a Call<'a>, I) -> F,
 ) -> Result<Response, Problem> {
     let input = input::parse(call.operation.entry(), input)?;
-    respond_ok(handler(call, input).await)
+    respond_ok(&call.intake.host, handler(call, input).await)
 }
 
 /// Returns the execution that a command targets, if the input specifies one.

@@ -80,7 +80,7 @@ pub(crate) async fn handle_events(
         cloud_event::parse_binary(pairs, payload).map_err(invalid)
     };
     let submitted = submit(intake, principal, &trace, event?).await?;
-    Ok(created(&submitted))
+    Ok(created(&intake.host, &submitted))
 }
 
 /// Parses a single event, which must be an object.
@@ -181,7 +181,10 @@ async fn submit_batch(
         {
             exceeded.get_or_init(|| problem.clone());
         }
-        let submitted = submitted.inspect_err(edge::access::note_denial)?.output;
+        let mut submitted = submitted.inspect_err(edge::access::note_denial)?.output;
+        submitted.position = submitted
+            .position
+            .map(|it| it.in_epoch(intake.host.catalogue.log_epoch()));
         Ok(AcceptedEvent {
             source,
             id,

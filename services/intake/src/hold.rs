@@ -51,6 +51,11 @@ pub(crate) async fn lift(call: &Call<'_>, input: LiftInput) -> Result<LiftOutput
         let message = "must be at least 1".to_owned();
         return Err(one_finding("/revocation", INVALID_VALUE, message));
     }
+    let goes_on = input.go_on == Some(true);
+    if goes_on && input.scope != HoldScope::Restore {
+        let message = "applies only to the hold of a restore: omit it".to_owned();
+        return Err(one_finding("/goOn", INVALID_VALUE, message));
+    }
     let holds = revocation_holds(call, &input.scope).await?;
     if input.revocation.is_some_and(|it| !holds.contains(&it)) {
         return Err(hold::NotPlaced(input.scope.label(input.revocation)).problem());
@@ -60,6 +65,9 @@ pub(crate) async fn lift(call: &Call<'_>, input: LiftInput) -> Result<LiftOutput
         .commit::<Holds, _>(&aggregate, |history, now| {
             let scope = (&input.scope, input.revocation);
             let reason = input.reason.as_deref();
+            if goes_on {
+                return hold::go_on(history.state(), call.actor(), reason, input.per_second, now).map_err(IntoProblem::problem);
+            }
             hold::lift(
                 history.state(),
                 scope,
@@ -104,6 +112,10 @@ async fn revocation_holds(call: &Call<'_>, scope: &HoldScope) -> Result<Vec<u32>
 async fn check_scope_matches(call: &Call<'_>, scope: &HoldScope) -> Result<(), Problem> {
     let workspace = &call.principal.workspace;
     match scope {
+        HoldScope::Restore => {
+            let message = "only a restore places this hold: use `all`".to_owned();
+            Err(one_finding("/scope", INVALID_VALUE, message))
+        }
         HoldScope::All | HoldScope::Actor(_) => Ok(()),
         HoldScope::Skill(key) => {
             let catalogue = call.catalogue().await?;

@@ -76,6 +76,7 @@ pub(crate) async fn submit(
         mode: input.mode.unwrap_or_default(),
         deadline_at: input.deadline_at,
         repeats: None,
+        epoch: None,
         confirmation: None,
         schedule: None,
     };

@@ -100,8 +100,10 @@ pub(crate) async fn submit(
             let own = state.ok().filter(|it| call.actor().owns(it.requester()));
             repeats = own.and_then(intake::repeated_call);
         }
-        let next = repeats.map(|_| Submission {
+        let epoch = call.intake.host.catalogue.log_epoch();
+        let next = (repeats.is_some() || epoch.is_some()).then(|| Submission {
             repeats,
+            epoch,
             ..submission.clone()
         });
         let stored = intent::store(

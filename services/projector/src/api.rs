@@ -31,7 +31,7 @@ use contracts::{
 use edge::http::{
     HttpRejection, PREFIX,
     admission::Caller,
-    api_documents, fallback, input,
+    api_documents, epoch, fallback, input,
     instrumentation::{ExecutionTrace, instrument_routes},
     operation,
 };
@@ -195,6 +195,7 @@ async fn run_query_in_span(
     let result = query_future.instrument(logging::operation_span(name.entry().key));
     let mut response = result
         .await
+        .map_err(|rejection| rejection.map(|it| epoch::problem(&api.host, it)))
         .map_err(|rejection| attach_execution(rejection, execution_id))?;
     if let Some(execution) = execution_id {
         let trace = ExecutionTrace {
@@ -233,6 +234,9 @@ async fn handle_feed(
     let owner = ownership::authorize_feed(principal, feed.grant)?;
     let mut request = feed::parameters::FeedParameters::of(feed, uri)?;
     let after = request.resume_position(headers);
+    let after = after
+        .map(|it| api.translate_position("/after", it))
+        .transpose()?;
     match name {
         FeedName::Execution => {
             let progress = feed::execution::Reports::requested(&mut request);
@@ -265,6 +269,15 @@ async fn handle_feed(
 }
 
 impl Api {
+    /// Translates a caller's position into the current epoch.
+    fn translate_position(&self, path: &str, position: Positions) -> Result<Positions, Problem> {
+        let catalogue = self.host.catalogue.unconfirmed();
+        catalogue
+            .restores()
+            .translate(position)
+            .map_err(|error| one_finding(path, INVALID_VALUE, error.to_string()))
+    }
+
     /// Returns the position that is `events` events earlier than `position`. Without `position`, counts back from
     /// the end of the read model.
     async fn rewind_position(
@@ -297,8 +310,9 @@ async fn dispatch_query(
     let entry = name.entry();
     macro_rules! respond {
         ($query:path) => {{
-            let input = authorize_and_parse(principal, entry, input)?;
-            respond_with_etag(request, &$query(api, principal, input).await?)?
+            let input = authorize_and_parse(api, principal, entry, input)?;
+            let output = $query(api, principal, input).await?;
+            respond_with_etag(request, &epoch::output(&api.host, &output))?
         }};
     }
     #[expect(clippy::wildcard_enum_match_arm, reason = "intake serves the commands")]
@@ -349,11 +363,17 @@ fn not_a_query_error(operation: &Operation) -> Problem {
 
 /// Checks the grant and then parses the input, so that an unauthorized caller learns nothing about the input.
 fn authorize_and_parse<T: DeserializeOwned>(
+    api: &Api,
     principal: &Principal,
     operation: &Operation,
-    input: Input,
+    mut input: Input,
 ) -> Result<T, Problem> {
     principal.authorize(operation, &input)?;
+    if let Some(Value::String(token)) = input.get_mut("atLeast")
+        && let Ok(position) = token.parse()
+    {
+        *token = api.translate_position("/atLeast", position)?.to_string();
+    }
     input::parse(operation, input)
 }
 

@@ -74,7 +74,7 @@ pub async fn required_position(
     Ok(required.clone())
 }
 
-/// Checks that the log itself has reached a position. This fails if the log has since been restored from a backup,
+/// Checks that the log itself has reached a position. This fails if the log has lost its latest events,
 /// or if the position is fabricated.
 pub async fn ensure_reached(host: &Host, required: &Positions) -> Result<(), Problem> {
     let end = end_positions(host, required.iter().map(|it| it.stream)).await?;

@@ -100,8 +100,11 @@ export function describeApprovers(eligible: Eligible[], quorum = 1): string {
   return count + (list(parts, 'or') || 'an approver');
 }
 
+export const RESTORE_SCOPE = 'skill:core.restore';
+
 /** Describes the scope of a hold. */
 export function describeHoldScope(scope: string, revocation?: number): string {
+  if (scope === RESTORE_SCOPE) return 'All work, after a restore';
   const [kind, ...rest] = scope.split(':');
   const name = rest.join(':');
   if (kind === 'skill') return `Skill ${name}`;

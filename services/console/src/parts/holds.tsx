@@ -2,7 +2,7 @@ import { useEffect, useRef, useState } from 'preact/hooks';
 import { get, may, me, post } from '../api/client';
 import { useFeed } from '../api/shared-feed';
 import type { Hold } from '../api/types';
-import { describeHoldScope } from '../model/labels';
+import { describeHoldScope, RESTORE_SCOPE } from '../model/labels';
 import { Store } from '../store';
 import { Dialog, FormFooter } from './dialog';
 import { TextField } from './form/text-field';
@@ -137,6 +137,13 @@ function Lift({ hold, close, refresh }: { hold: Hold; close: () => void; refresh
         <p>
           <Scope hold={hold} />
         </p>
+        {hold.scope === RESTORE_SCOPE && (
+          <p class="note">
+            Everything after the backup is lost. First repeat any later cancellations, revocations, holds and
+            rule changes. A call that may have run and is unsafe to repeat will not be sent: it gets an
+            unknown outcome for you to resolve.
+          </p>
+        )}
         {hold.revocation !== undefined && (
           <p class="note">
             These requests come from a user who has been revoked. Cancel any that must not run before you lift

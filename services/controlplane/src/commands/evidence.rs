@@ -118,7 +118,7 @@ async fn update_checkpoint(global: &GlobalArgs, file: &Path, keys: &Keys) -> Res
         let proofs = output.consistency.clone().unwrap_or_default();
         let inconsistencies = consistency::find_inconsistencies(before, &now, &proofs);
         if !inconsistencies.is_empty() {
-            return Err(inconsistency_error(file, &output, &inconsistencies));
+            return Err(inconsistency_error(file, before, &output, &inconsistencies));
         }
     }
     write(file, &output.checkpoint)?;
@@ -146,6 +146,7 @@ async fn update_checkpoint(global: &GlobalArgs, file: &Path, keys: &Keys) -> Res
 /// writes the new checkpoint next to it.
 fn inconsistency_error(
     file: &Path,
+    before: &Checkpoint,
     output: &CheckpointOutput,
     inconsistencies: &[Inconsistency],
 ) -> Failure {
@@ -168,7 +169,13 @@ fn inconsistency_error(
         )
     };
     let lines = inconsistencies.iter().map(ToString::to_string);
-    let lines: Vec<_> = lines.chain([advice]).collect();
+    let restores = output
+        .restores
+        .iter()
+        .flatten()
+        .filter(|it| it.restored_at > before.at)
+        .map(|it| format!("the control plane reports that {}", it.describe_cut()));
+    let lines: Vec<_> = lines.chain(restores).chain([advice]).collect();
     Failure::Unsuccessful(lines.join("\n"))
 }
 

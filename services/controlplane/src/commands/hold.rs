@@ -1,5 +1,7 @@
 //! `hold place|lift|list`: stops new work in an emergency, and resumes it afterwards.
 
+mod review;
+
 use std::time::Duration;
 
 use client::{api::Api, failure::Failure};
@@ -44,6 +46,8 @@ pub enum Command {
         /// Number of the revocation, as shown by `hold list`; required if the ID was revoked more than once
         #[arg(long, value_name = "N", requires = "revoked")]
         revocation: Option<u32>,
+        #[command(flatten)]
+        review: review::Args,
         /// Executions to resume per second (default: 1,000, with each agent's calls resumed one at a time)
         #[arg(long, value_name = "N")]
         rate: Option<u32>,
@@ -115,10 +119,15 @@ pub async fn run(command: Command, global: &GlobalArgs) -> Result<(), Failure> {
             scope,
             revoked,
             revocation,
+            review,
             rate,
             reason,
         } => {
             let (scope, revocation) = match (revoked.map(HoldScope::Actor), revocation) {
+                _ if review.restore => {
+                    review.confirm(api, screen).await?;
+                    (HoldScope::Restore, None)
+                }
                 (None, _) => (scope.read()?, None),
                 (Some(scope), Some(_)) => (scope, revocation),
                 (Some(scope), None) => {
@@ -131,6 +140,7 @@ pub async fn run(command: Command, global: &GlobalArgs) -> Result<(), Failure> {
                 revocation,
                 reason,
                 per_second: rate,
+                go_on: review.go_on.then_some(true),
             };
             let output: LiftOutput = api.call(OperationName::HoldLift, &input).await?;
             screen.print_result(&output, || {
@@ -249,7 +259,10 @@ fn render_holds(screen: Screen, holds: &[Hold], waiting: Option<u64>) -> String 
             ]
         })
         .collect();
-    let table = screen.table(&["SCOPE", "SINCE", "BY", "REASON"], &rows);
+    let mut table = screen.table(&["SCOPE", "SINCE", "BY", "REASON"], &rows);
+    if holds.iter().any(|it| it.scope == HoldScope::Restore) {
+        table.push_str("\n\nto review the restore, run `controlplane hold lift --restore`");
+    }
     match waiting {
         Some(waiting) => format!("{table}\n\n{} waiting", count(waiting, "execution")),
         None => table,

@@ -1,8 +1,5 @@
 //! `restore`: creates a control plane from a backup. The log is loaded and fully replayed before any service sees
 //! it.
-//!
-//! The restored log has no record of anything that happened after the backup. Steps that ran after the backup are
-//! therefore called again, with their original idempotency keys.
 
 use std::{
     fs,
@@ -73,8 +70,7 @@ pub struct Args {
     /// Number of replicas of each stream in that broker [default: same as in the backup]
     #[arg(long, value_name = "NUMBER", requires = "nats_url", value_parser = clap::value_parser!(u8).range(1..=5))]
     replicas: Option<u8>,
-    /// How to handle unfinished executions. Choose `cancel` if they kept running after the backup and their workers
-    /// do not deduplicate calls
+    /// How to handle unfinished executions
     #[arg(long, value_enum, default_value_t, value_name = "WHAT")]
     unfinished: UnfinishedAction,
     /// Confirm that no service has run since `erase` wrote this backup, so that tasks and standing approvals stay valid
@@ -126,15 +122,18 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
         return print_summary(&restored, &next, screen);
     }
     let held = restored.held.iter().map(|it| format!("erasure is suspended in `{it}`: when you have repeated them, run `retention release {RESTORE_HOLD}`\n")).collect::<Vec<_>>().concat();
-    let repeats = if restored.replay.summary.unfinished > 0 && restored.cancelled == 0 {
+    let review = describe_review(&restored.awaiting_review);
+    let repeats = if restored.replay.summary.unfinished > 0
+        && args.unfinished == UnfinishedAction::GoOn
+    {
         "warning: steps that ran after the backup will run again, even if their tool ignores idempotency keys; \
-         check them first, or restore with `--unfinished cancel`\n"
+         check them first, or restore without `--unfinished`\n"
     } else {
         ""
     };
     let schedules = match args.unfinished {
         UnfinishedAction::Cancel => "scheduled runs that were due since the backup are skipped\n",
-        UnfinishedAction::GoOn => "",
+        UnfinishedAction::Hold | UnfinishedAction::GoOn => "",
     };
     let users = "users and tokens are as they were at the backup: repeat any later revocations\n\
                  repeat any later erasures with `erase --repeat`, and any later legal holds and erasure requests\n";
@@ -145,9 +144,22 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
     };
     print_summary(
         &restored,
-        &format!("{repeats}{schedules}{tasks}{users}{held}{next}"),
+        &format!("{repeats}{schedules}{tasks}{users}{held}{next}{review}"),
         screen,
     )
+}
+
+fn describe_review(workspaces: &[WorkspaceId]) -> String {
+    let advice = "\nnothing is sent to any tool until you review the unfinished work with `controlplane hold lift --restore`";
+    let names: Vec<_> = workspaces.iter().map(WorkspaceId::as_str).collect();
+    match names.len() {
+        0 => String::new(),
+        1 => advice.to_owned(),
+        _ => format!(
+            "{advice}, in each of these workspaces: {}",
+            names.join(", ")
+        ),
+    }
 }
 
 /// Loads the backup into an empty broker, replays the log, and resumes or cancels the unfinished executions.
@@ -192,6 +204,7 @@ fn print_summary(restored: &RestoreSummary, next: &str, screen: Screen) -> Resul
         let events = count(summary.events, "event");
         let unfinished = match (summary.unfinished, cancelled) {
             (0, _) => "none unfinished".to_owned(),
+            (number, 0) if !restored.awaiting_review.is_empty() => format!("{number} on hold"),
             (number, 0) => format!("{number} will resume"),
             (_, cancelled) => format!("{cancelled} cancelled"),
         };

@@ -167,7 +167,7 @@ impl Report {
         for hold in self.holds.iter().flat_map(|it| &it.holds) {
             lines.push(screen.alert(&screen.labeled(
                 "on hold",
-                &format!("{}: see `controlplane hold list`", hold.scope),
+                &format!("{}: see `controlplane hold list`", hold.scope.label(None)),
             )));
         }
         if let Some(open @ 1..) = self.incidents {

@@ -25,6 +25,10 @@ pub fn restore(backup: &Path, data: &Path, options: &[&str]) -> Answer {
     run(&mut command(&words))
 }
 
+pub fn finish_review(world: &World) {
+    world.ask(&["hold", "lift", "--restore", "--yes"]);
+}
+
 fn events_of(world: &World, execution: &str) -> Vec<Value> {
     let trace = world.ask(&["trace", "get", execution]);
     trace["entries"].as_array().unwrap().clone()
@@ -62,7 +66,7 @@ async fn a_live_backup_resumes_elsewhere_without_repeating_steps() {
     world.stop().await;
 
     let data = data_in(place.path());
-    restore(&kept, &data, &[]).exits(0);
+    restore(&kept, &data, &["--unfinished", "go-on"]).exits(0);
     restore(&kept, &data, &[]).exits(2);
 
     let world = World::up_in(place).await;
@@ -186,6 +190,7 @@ async fn a_restore_keeps_the_revocations_and_roles_of_the_generated_identities()
 
     restore(&kept, &data_in(place.path()), &[]).exits(0);
     let world = World::up_in(place).await;
+    finish_review(&world);
     world.run_hello();
     assert_eq!(users(&world), before);
     let revoked = world.type_in(&["--as", "desktop-agent", "execution", "list"]);

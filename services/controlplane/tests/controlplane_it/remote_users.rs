@@ -129,6 +129,7 @@ async fn a_user_is_managed_through_the_api_and_survives_a_restore() {
     let data = crate::world::data_in(restored.path());
     type_in(&["restore", &backup, "--data", data.to_str().unwrap()]).exits(0);
     let restored = World::up_in(restored).await;
+    crate::backups::finish_review(&restored);
     for (id, token) in [("maria", &second), ("filed", &in_file)] {
         as_user(
             &restored,

@@ -348,7 +348,7 @@ fn role(operation: Op) -> &'static str {
 
 /// Operations that create an object or do not refer to an existing one. They cannot be tried on objects of the
 /// other workspace.
-pub const NAMES_NOTHING: [Op; 49] = [
+pub const NAMES_NOTHING: [Op; 50] = [
     Op::ConnectionStart,
     Op::ConnectionAdd,
     Op::ConnectionRevoke,

@@ -116,6 +116,7 @@ impl CallRequest {
                 mode: Mode::default(),
                 deadline_at: None,
                 repeats: None,
+                epoch: None,
                 confirmation: input.confirmation.clone(),
                 schedule: None,
             },

@@ -395,7 +395,7 @@ impl Feed {
         recorded: &RecordedEvent,
         status: Option<Status>,
     ) -> Message {
-        let reached = position.into();
+        let reached = Positions::from(position).in_epoch(self.host.catalogue.log_epoch());
         let payloads = self.payload_access.payloads(self.requester.as_ref());
         message(
             &reached,

@@ -133,7 +133,7 @@ pub async fn watch(
         secrets: RecentSecrets::new(api),
         feeds: Arc::clone(&api.feeds),
         filter,
-        reached,
+        reached: reached.in_epoch(api.host.catalogue.log_epoch()),
         phase,
         permit,
         unread: Page::empty(),

@@ -53,7 +53,9 @@ pub async fn checkpoint(
     let _permit = api.limiter.acquire(principal).await?;
     let mut snapshot = api.reader.log_snapshot().await?;
     let checkpoint = snapshot.checkpoint(api.host.now()).await?;
+    let restores = api.host.catalogue.unconfirmed().restores().all().to_vec();
     Ok(CheckpointOutput {
+        restores: (!restores.is_empty()).then_some(restores),
         checkpoint: checkpoint_signer.sign(&checkpoint),
         verifier: checkpoint_signer.verifier().to_string(),
         consistency: consistency(&mut snapshot, input.since.as_ref()).await?,

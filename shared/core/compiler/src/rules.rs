@@ -309,6 +309,11 @@ impl Rules {
         self.0 >= 4
     }
 
+    /// From rules 4, the compensations of a run that a restore has commented on require approval.
+    pub const fn review_restores(self) -> bool {
+        self.0 >= 4
+    }
+
     /// From rules 4, a skill with `personalAccounts` runs only with its user's connection.
     pub const fn use_personal_accounts(self) -> bool {
         self.0 >= 4

@@ -34,9 +34,14 @@ pub const START_WINDOW: Duration = Duration::from_secs(1);
 /// The time after a hold, a revocation or a disabled skill within which a covered call can still reach its tool.
 pub const STOP_DELAY_MAX: Duration = PROPAGATION_DELAY_MAX.saturating_add(START_WINDOW);
 
+/// [`HoldScope::Restore`] is written as a hold on this reserved skill key, so that released clients can read and lift it.
+const RESTORE_KEY: &str = "core.restore";
+
 /// The scope of a hold: `all`, `actor:<id>`, `publisher:<id>` or `skill:<key>`.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum HoldScope {
+    /// Everything in the workspace, until an operator has reviewed a restore. Only `restore` places this hold.
+    Restore,
     /// Everything in the workspace.
     All,
     /// Everything that a principal requested.
@@ -50,6 +55,9 @@ pub enum HoldScope {
 impl HoldScope {
     /// Returns the display name of a hold with this scope. See [`Hold::revocation`].
     pub fn label(&self, revocation: Option<u32>) -> String {
+        if *self == Self::Restore {
+            return "restore".to_owned();
+        }
         revocation.map_or_else(
             || self.to_string(),
             |number| format!("{self} (revocation {number})"),
@@ -65,6 +73,7 @@ pub struct InvalidScope(String);
 impl fmt::Display for HoldScope {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
+            Self::Restore => write!(f, "skill:{RESTORE_KEY}"),
             Self::All => f.write_str("all"),
             Self::Actor(id) => write!(f, "actor:{id}"),
             Self::Publisher(id) => write!(f, "publisher:{id}"),
@@ -78,6 +87,7 @@ impl FromStr for HoldScope {
 
     fn from_str(text: &str) -> Result<Self, InvalidScope> {
         let scope = match text.split_once(':') {
+            Some(("skill", RESTORE_KEY)) => Some(Self::Restore),
             None if text == "all" => Some(Self::All),
             Some(("actor", id)) => id.parse().ok().map(Self::Actor),
             Some(("publisher", id)) => {

@@ -58,6 +58,7 @@ pub mod question;
 pub mod record;
 pub mod registry;
 pub mod requester;
+pub mod restore;
 pub mod retention;
 pub mod rule;
 pub mod schedule;

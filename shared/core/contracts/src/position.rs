@@ -3,11 +3,18 @@
 //! A position is a stream and a sequence number in it. A token contains at most one position per stream. A client
 //! passes the token from one response to the next request, so that it never reads an older state than it has
 //! already seen.
+//!
+//! A restored log assigns the sequence numbers of lost events again, so its tokens also name their epoch.
 
 use std::{collections::BTreeMap, fmt, str::FromStr};
 
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
+
+use crate::time::Timestamp;
+
+/// The stream index under which a token contains its epoch. No log has that stream, and released clients preserve it.
+const EPOCH_INDEX: u8 = u8::MAX;
 
 /// A stream of the log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -42,7 +49,10 @@ pub struct Position {
 
 /// The positions that a reader has seen or must see, with at most one sequence number per stream.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct Positions(BTreeMap<StreamId, u64>);
+pub struct Positions {
+    sequences: BTreeMap<StreamId, u64>,
+    epoch: Option<Timestamp>,
+}
 
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("invalid position token: copy it unchanged from an earlier response")]
@@ -54,13 +64,30 @@ impl Positions {
         Self::default()
     }
 
+    /// Returns the time of the last restore before the token was issued. Only tokens in the API have one.
+    pub fn epoch(&self) -> Option<Timestamp> {
+        self.epoch
+    }
+
+    #[must_use]
+    pub fn in_epoch(self, epoch: Option<Timestamp>) -> Self {
+        Self { epoch, ..self }
+    }
+
+    /// Moves back to `end` in every stream that is past it.
+    pub fn limit_to(&mut self, end: &Self) {
+        for (stream, sequence) in &mut self.sequences {
+            *sequence = (*sequence).min(end.get(*stream));
+        }
+    }
+
     pub fn get(&self, stream: StreamId) -> u64 {
-        self.0.get(&stream).copied().unwrap_or(0)
+        self.sequences.get(&stream).copied().unwrap_or(0)
     }
 
     /// Advances to `position`. Never moves backward.
     pub fn advance(&mut self, position: Position) {
-        let reached = self.0.entry(position.stream).or_default();
+        let reached = self.sequences.entry(position.stream).or_default();
         *reached = (*reached).max(position.sequence);
     }
 
@@ -78,7 +105,10 @@ impl Positions {
             let sequence = position.sequence.saturating_sub(events);
             (position.stream, sequence)
         };
-        Self(self.iter().map(earlier).collect())
+        Self {
+            sequences: self.iter().map(earlier).collect(),
+            epoch: self.epoch,
+        }
     }
 
     /// Returns whether these positions have reached `other` in every stream.
@@ -89,7 +119,7 @@ impl Positions {
     }
 
     pub fn iter(&self) -> impl Iterator<Item = Position> {
-        self.0
+        self.sequences
             .iter()
             .map(|(&stream, &sequence)| Position { stream, sequence })
     }
@@ -108,11 +138,16 @@ impl From<Position> for Positions {
 impl fmt::Display for Positions {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("v1")?;
-        for position in self.iter() {
-            match position.stream {
-                StreamId::Log(index) => write!(f, ".{index:02}-{:x}", position.sequence)?,
-                StreamId::Catalogue => write!(f, ".c-{:x}", position.sequence)?,
+        for (stream, sequence) in &self.sequences {
+            if let StreamId::Log(index) = stream {
+                write!(f, ".{index:02}-{sequence:x}")?;
             }
+        }
+        if let Some(epoch) = self.epoch {
+            write!(f, ".{EPOCH_INDEX}-{:x}", epoch.as_millis())?;
+        }
+        if let Some(sequence) = self.sequences.get(&StreamId::Catalogue) {
+            write!(f, ".c-{sequence:x}")?;
         }
         Ok(())
     }
@@ -134,7 +169,12 @@ impl FromStr for Positions {
                 index => StreamId::Log(index.parse().map_err(|_| InvalidToken)?),
             };
             let sequence = u64::from_str_radix(sequence, 16).map_err(|_| InvalidToken)?;
-            positions.advance(Position { stream, sequence });
+            if stream == StreamId::Log(EPOCH_INDEX) {
+                let ms = i64::try_from(sequence).map_err(|_| InvalidToken)?;
+                positions.epoch = Some(Timestamp::from_millis(ms));
+            } else {
+                positions.advance(Position { stream, sequence });
+            }
         }
         if positions.to_string() == text {
             Ok(positions)

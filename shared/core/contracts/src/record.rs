@@ -1,5 +1,7 @@
 //! Writing events to the log and reading them back.
 
+use std::ops::RangeInclusive;
+
 use uuid::Uuid;
 
 use crate::{
@@ -8,12 +10,15 @@ use crate::{
         Attributes, BorrowedHeaders, Envelope, INLINE_PAYLOAD_BYTES_MAX, InvalidHeaders,
         hash_message,
     },
-    event::{self, CodecError, Event, EventName, Service},
+    event::{self, CodecError, Event, Service},
     events::RULES_VERSION,
     ids::{EventId, uuid_v5},
     subject::{AggregateId, Subject},
     time::Timestamp,
 };
+
+/// Under later rules, an event that takes the place of a lost one, for example after a restore, has a different ID.
+const RULES_WITHOUT_TIME_IN_ID: RangeInclusive<u32> = 1..=3;
 
 /// A decoded event read from the log.
 #[derive(Debug, Clone, PartialEq)]
@@ -155,7 +160,7 @@ pub fn seal(
 ) -> Result<(Envelope, RecordedEvent), CodecError> {
     let version = head.map_or(1, |head| head.version + 1);
     let payload = event.encode()?;
-    let attributes = Attributes::sealed(aggregate, head, event.name(), writer, cause, time);
+    let attributes = Attributes::sealed(aggregate, head, &event, writer, cause, time);
     let attributes = attributes.with_payload(&payload);
     let envelope = Envelope {
         subject: Subject {
@@ -180,18 +185,20 @@ impl Attributes {
     pub fn sealed(
         aggregate: &AggregateId,
         head: Option<&Head>,
-        event: EventName,
+        event: &Event,
         writer: Service,
         cause: &Cause,
         time: Timestamp,
     ) -> Self {
         let version = head.map_or(1, |head| head.version + 1);
-        let id = event_id(aggregate, version, cause.id);
+        let time = head.map_or(time, |head| head.time.max(time));
+        let distinction = (!RULES_WITHOUT_TIME_IN_ID.contains(&event.rules())).then_some(time);
+        let id = event_id(aggregate, version, cause.id, distinction);
         Self {
             id,
-            event,
+            event: event.name(),
             source: writer.source(),
-            time: head.map_or(time, |head| head.time.max(time)),
+            time,
             traceparent: cause
                 .traceparent
                 .as_deref()
@@ -215,11 +222,21 @@ impl Attributes {
     }
 }
 
-/// Derives the event ID as a `UUIDv5` of the aggregate, version and cause.
-fn event_id(aggregate: &AggregateId, version: u64, cause: Option<EventId>) -> EventId {
+/// Derives the event ID as a `UUIDv5` of the aggregate, version, cause and time.
+fn event_id(
+    aggregate: &AggregateId,
+    version: u64,
+    cause: Option<EventId>,
+    time: Option<Timestamp>,
+) -> EventId {
     /// This project's UUID namespace, a fixed random value.
     const NAMESPACE: Uuid = Uuid::from_u128(0x6f0c_6d6e_1d0b_4b5e_9c3a_5f2e_87d1_4a10);
     let cause = cause.map(|id| id.to_string()).unwrap_or_default();
-    let name = [aggregate.prefix(), &version.to_string(), &cause].join("\n");
-    EventId::of(uuid_v5(&NAMESPACE, name.as_bytes()))
+    let mut name = [aggregate.prefix(), &version.to_string(), &cause]
+        .join("\n")
+        .into_bytes();
+    if let Some(time) = time {
+        name.extend(time.as_millis().to_be_bytes());
+    }
+    EventId::of(uuid_v5(&NAMESPACE, &name))
 }

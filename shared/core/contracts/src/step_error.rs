@@ -57,6 +57,8 @@ step_errors! {
     Abandoned = "ABANDONED", MayBeRunning, Permanent;
     /// The run was stopped before the call was sent. After a takeover, the previous owner may have sent it.
     CalledOff = "CALLED_OFF", MayBeRunning, Permanent;
+    /// The call was not sent, because it may have run between a backup and its restore.
+    Restored = "RESTORED", Ended, Permanent;
     BrokerUnavailable = "BROKER_UNAVAILABLE", MayBeRunning, Transient;
     InvalidReply = "INVALID_REPLY", MayBeRunning, Permanent;
     OutputInvalid = "OUTPUT_INVALID", Ended, Permanent;

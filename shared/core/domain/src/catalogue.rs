@@ -4,6 +4,8 @@
 //! The planner, verifier and executor base their decisions on the catalog. Each event records the sequence that its
 //! decision used, and replay folds up to the same sequence.
 
+mod holds;
+
 use std::{
     collections::{BTreeMap, BTreeSet},
     mem,
@@ -16,8 +18,7 @@ use contracts::{
     canonical::Digest,
     event::Event,
     events::workspace::WorkspaceCreated,
-    facts::Actor,
-    hold::{Hold, HoldScope},
+    hold::HoldScope,
     ids::{ActionName, InstallationId, Pin, ScheduleId, SkillKey, SkillVersion, WorkspaceId},
     manifest::{ActionDefinition, SkillManifest},
     record::RecordedEvent,
@@ -25,7 +26,9 @@ use contracts::{
 };
 use semver::Version;
 
-use crate::{hold::ActiveHolds, notices::Notices, principal::directory::Directory};
+use crate::{
+    hold::ActiveHolds, notices::Notices, principal::directory::Directory, restore::Restores,
+};
 
 /// The skills, policies and holds as of [`Catalogue::sequence`]. Cloning is cheap because manifests and policy
 /// bundles are reference-counted.
@@ -40,6 +43,7 @@ pub struct Catalogue {
     holds: BTreeMap<WorkspaceId, ActiveHolds>,
     notices: BTreeMap<WorkspaceId, Notices>,
     principals: Arc<Directory>,
+    restores: Restores,
     /// The IDs of enabled schedules. Deciders do not need to know what a schedule submits.
     schedules: BTreeMap<WorkspaceId, BTreeSet<ScheduleId>>,
     workspaces: Workspaces,
@@ -119,6 +123,7 @@ impl Catalogue {
             holds: BTreeMap::new(),
             notices: BTreeMap::new(),
             principals: Arc::default(),
+            restores: Restores::default(),
             schedules: BTreeMap::new(),
             workspaces: BTreeMap::new(),
         }
@@ -231,12 +236,14 @@ impl Catalogue {
                 *notices = mem::take(notices).evolve(recorded);
             }
             Event::HoldPlaced(event) => {
+                self.restores.hold_placed(workspace, event);
                 self.holds
                     .entry(workspace.clone())
                     .or_default()
                     .place(workspace, event);
             }
             Event::HoldLifted(event) => {
+                self.restores.hold_lifted(workspace, event);
                 if let HoldScope::Actor(id) = &event.scope
                     && let Some(number) = event.revocation
                 {
@@ -365,57 +372,12 @@ impl Catalogue {
         &self.workspaces
     }
 
+    pub fn restores(&self) -> &Restores {
+        &self.restores
+    }
+
     pub fn principals(&self) -> &Arc<Directory> {
         &self.principals
-    }
-
-    /// Returns the holds that operators placed and that apply in a workspace, broadest first.
-    pub fn holds(&self, workspace: &WorkspaceId) -> impl Iterator<Item = &Arc<Hold>> {
-        self.applicable_holds(workspace).flat_map(ActiveHolds::iter)
-    }
-
-    fn applicable_holds(&self, workspace: &WorkspaceId) -> impl Iterator<Item = &ActiveHolds> {
-        let own = if workspace.is_global() {
-            None
-        } else {
-            self.holds.get(workspace)
-        };
-        self.holds.get(WorkspaceId::GLOBAL).into_iter().chain(own)
-    }
-
-    /// Returns the workspaces covered by a hold placed in `workspace`. A global hold covers only workspaces with a
-    /// policy, because nothing runs in the others.
-    pub fn workspaces_covered_from<'a>(
-        &'a self,
-        workspace: &'a WorkspaceId,
-    ) -> BTreeSet<&'a WorkspaceId> {
-        let all = workspace.is_global().then(|| self.policies.keys());
-        all.into_iter().flatten().chain([workspace]).collect()
-    }
-
-    /// Returns the first hold that covers a step using this skill, in an execution submitted by `requester`.
-    pub fn covering_hold(
-        &self,
-        workspace: &WorkspaceId,
-        requester: &Actor,
-        pin: &Pin,
-    ) -> Option<&Arc<Hold>> {
-        self.placed_hold(workspace, requester, pin)
-            .or_else(|| self.principals.revocation_hold(workspace, requester))
-    }
-
-    /// Like [`Self::covering_hold`], but only among the holds that operators placed.
-    pub(crate) fn placed_hold(
-        &self,
-        workspace: &WorkspaceId,
-        actor: &Actor,
-        pin: &Pin,
-    ) -> Option<&Arc<Hold>> {
-        self.applicable_holds(workspace).find_map(|placed| {
-            let skill = self.skill(workspace, pin);
-            let publisher = skill.map(|skill| skill.publisher.as_str());
-            placed.covering(actor, &pin.key, publisher)
-        })
     }
 
     /// Returns a workspace's notification state, or `None` if it has never had a rule.

@@ -13,6 +13,7 @@ use contracts::{
     hold::{Hold, HoldScope},
     ids::{SkillKey, WorkspaceId},
     record::{Head, RecordedEvent},
+    restore::Restore,
     time::Timestamp,
 };
 
@@ -77,11 +78,55 @@ pub fn place(
             scope: scope.clone(),
             by: by.clone(),
             reason: reason.map(str::to_owned),
+            restore: None,
             placed_at: now,
             rules: RULES_VERSION,
         }
         .into(),
     ]
+}
+
+/// Records a restore. Its hold replaces that of an earlier restore.
+pub fn place_for_restore(restore: &Restore, by: &Actor) -> Vec<Event> {
+    let reason = format!(
+        "restored from a backup taken at {}: review the unfinished work, which may have run or been stopped since",
+        restore.backup_taken_at
+    );
+    let placed = HoldPlaced {
+        scope: HoldScope::Restore,
+        by: by.clone(),
+        reason: Some(reason),
+        restore: Some(restore.clone()),
+        placed_at: restore.restored_at,
+        rules: RULES_VERSION,
+    };
+    vec![placed.into()]
+}
+
+/// Lifts the hold of a restore, and lets all steps be sent again. This is possible once for each restore, also after an
+/// ordinary [`lift`].
+pub fn go_on(
+    holds: &Holds,
+    by: &Actor,
+    reason: Option<&str>,
+    per_second: Option<u32>,
+    now: Timestamp,
+) -> Result<Vec<Event>, NotPlaced> {
+    let scope = HoldScope::Restore;
+    if holds.active.is_none() && holds.lifted.as_ref().is_none_or(|it| it.go_on) {
+        return Err(NotPlaced(scope.label(None)));
+    }
+    let lifted = HoldLifted {
+        scope,
+        revocation: None,
+        by: by.clone(),
+        reason: reason.map(str::to_owned),
+        per_second,
+        go_on: true,
+        lifted_at: now,
+        rules: RULES_VERSION,
+    };
+    Ok(vec![lifted.into()])
 }
 
 /// Lifts a hold. Held executions resume, at a rate of `per_second` if it is given.
@@ -96,7 +141,7 @@ pub fn lift(
     now: Timestamp,
 ) -> Result<Vec<Event>, NotPlaced> {
     if holds.active.is_none() && revocation.is_none() {
-        return Err(NotPlaced(scope.to_string()));
+        return Err(NotPlaced(scope.label(None)));
     }
     Ok(vec![
         HoldLifted {
@@ -105,6 +150,7 @@ pub fn lift(
             by: by.clone(),
             reason: reason.map(str::to_owned),
             per_second,
+            go_on: false,
             lifted_at: now,
             rules: RULES_VERSION,
         }
@@ -126,6 +172,9 @@ impl ActiveHolds {
     pub fn place(&mut self, workspace: &WorkspaceId, event: &HoldPlaced) {
         let hold = Arc::new(build_hold(workspace, event));
         let covers_parts = Rules::of(event.rules).is_none_or(Rules::hold_parts);
+        if event.restore.is_some() {
+            self.0.remove(&event.scope);
+        }
         self.0
             .entry(event.scope.clone())
             .or_insert(Entry { hold, covers_parts });
@@ -148,7 +197,7 @@ impl ActiveHolds {
         publisher: Option<&str>,
     ) -> Option<&Arc<Hold>> {
         let covering = self.0.values().find(|entry| match &entry.hold.scope {
-            HoldScope::All => true,
+            HoldScope::Restore | HoldScope::All => true,
             // A hold on a client also applies when that client acts on someone else's behalf.
             HoldScope::Actor(id) => requester.names().any(|name| name == id),
             HoldScope::Publisher(id) => Some(id.as_str()) == publisher,

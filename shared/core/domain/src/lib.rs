@@ -27,6 +27,7 @@ pub mod notices;
 pub mod policy;
 pub mod principal;
 pub mod record;
+pub mod restore;
 pub mod retention;
 pub mod schedule;
 pub mod skill;

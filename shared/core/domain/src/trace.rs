@@ -186,8 +186,8 @@ const fn unmasked_fields(event: EventName) -> &'static [&'static str] {
         ],
         EventName::PolicyActivationRequested => &["hash"],
         EventName::PolicyActivated | EventName::PolicyRefused => &["hash", "engineVersion"],
-        EventName::HoldPlaced => &["scope"],
-        EventName::HoldLifted => &["scope", "revocation", "perSecond"],
+        EventName::HoldPlaced => &["scope", "restore"],
+        EventName::HoldLifted => &["scope", "revocation", "perSecond", "goOn"],
         EventName::ScheduleCreated => &[
             "scheduleId",
             "start",

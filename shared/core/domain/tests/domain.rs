@@ -46,6 +46,7 @@ mod domain {
     mod questions;
     mod reports;
     mod resolving;
+    mod restores;
     mod retention;
     mod retrying;
     mod revocation;

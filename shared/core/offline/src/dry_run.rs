@@ -148,7 +148,7 @@ impl<'a> DryRun<'a> {
             let is_read = planned.poll.is_some()
                 || needed.contains(planned.item.as_ref().map_or(&planned.id, |it| &it.batch));
             if steps::is_wait_only(planned) && !steps::awaits_signal(planned) {
-                wait_ends.push(steps::wait_ends_at(known, planned, attempt));
+                wait_ends.push(steps::wait_ends_at(known, planned, attempt.started_at));
             } else if let Some(outcome) = self.outcome(known, planned, request, is_read)? {
                 return Ok(vec![finish_attempt(
                     state,

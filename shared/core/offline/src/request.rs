@@ -129,6 +129,7 @@ impl Request {
             confirmation: None,
             schedule: None,
             repeats: None,
+            epoch: None,
         })
     }
 

@@ -71,6 +71,7 @@ fn describe(code: &str) -> (&'static str, Message) {
         E::CallLost | E::Abandoned | E::BrokerUnavailable | E::ToolBrokeOff | E::ApiBrokeOff => {
             ("The connection was lost before the tool responded", Omit)
         }
+        E::Restored => ("A restore may have lost the record of this call", Omit),
         E::CalledOff => ("The request stopped while the call was being sent", Omit),
         E::InvalidReply | E::OutputInvalid | E::OutputNotJson => {
             ("The tool's response could not be read", Omit)

@@ -11,6 +11,7 @@
 pub mod admission;
 pub mod api_documents;
 pub mod body;
+pub mod epoch;
 pub mod input;
 pub mod instrumentation;
 pub mod rejection;

@@ -173,6 +173,12 @@ impl Follower {
         Arc::clone(&self.latest.borrow())
     }
 
+    /// Returns the log's epoch. It needs no confirmation, because it changes only while all services are stopped, and a
+    /// service reads the catalog before it authenticates anyone.
+    pub fn log_epoch(&self) -> Option<contracts::time::Timestamp> {
+        self.latest.borrow().restores().epoch()
+    }
+
     /// Returns the aggregate whose event stopped the catalog by violating an invariant, and that violation.
     pub fn violation(&self) -> Option<&(AggregateId, Violation)> {
         self.violation.get()

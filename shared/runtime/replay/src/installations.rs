@@ -107,7 +107,10 @@ pub fn derive_hold(state: &Holds, recorded: &RecordedEvent) -> Derivation {
         Event::HoldPlaced(event) if matches_subject(&event.scope) => {
             let scope = &event.scope;
             let reason = event.reason.as_deref();
-            let events = hold::place(state, scope, &event.by, reason, event.placed_at);
+            let events = match &event.restore {
+                Some(restore) => hold::place_for_restore(restore, &event.by),
+                None => hold::place(state, scope, &event.by, reason, event.placed_at),
+            };
             Derivation::first(DifferenceKind::Request, events)
         }
         Event::HoldLifted(event) if matches_subject(&event.scope) => {
@@ -115,14 +118,19 @@ pub fn derive_hold(state: &Holds, recorded: &RecordedEvent) -> Derivation {
             let reason = event.reason.as_deref();
             let per_second = event.per_second;
             let at = event.lifted_at;
-            match hold::lift(
-                state,
-                (scope, event.revocation),
-                &event.by,
-                reason,
-                per_second,
-                at,
-            ) {
+            let decision = if event.go_on {
+                hold::go_on(state, &event.by, reason, per_second, at)
+            } else {
+                hold::lift(
+                    state,
+                    (scope, event.revocation),
+                    &event.by,
+                    reason,
+                    per_second,
+                    at,
+                )
+            };
+            match decision {
                 Ok(events) => Derivation::first(DifferenceKind::Request, events),
                 Err(error) => rejected_request("HOLD_NOT_FOUND", &error.to_string()),
             }

@@ -51,7 +51,7 @@ pub fn check_headers(
     };
     let time = requested_at(event).unwrap_or(attributes.time);
     let aggregate = &recorded.subject.aggregate;
-    let expected = Attributes::sealed(aggregate, head, event.name(), writer, &cause, time);
+    let expected = Attributes::sealed(aggregate, head, event, writer, &cause, time);
     let expected = expected.with_payload(&raw.payload).to_headers();
     // Decoding has already verified that these are event headers.
     let found = raw.headers.iter();
@@ -69,7 +69,7 @@ pub fn check_headers(
     }
 }
 
-/// Returns whether the event's ID matches the one derived from its aggregate, version and cause. A mismatch reveals
+/// Returns whether the event's ID matches the one derived from its aggregate, version, cause and time. A mismatch reveals
 /// a modified subject.
 pub fn has_expected_id(recorded: &RecordedEvent) -> bool {
     let attributes = &recorded.attributes;
@@ -89,7 +89,7 @@ pub fn has_expected_id(recorded: &RecordedEvent) -> bool {
     let sealed = Attributes::sealed(
         aggregate,
         head.as_ref(),
-        event.name(),
+        event,
         writer,
         &cause,
         attributes.time,

@@ -955,6 +955,20 @@ export interface ConnectionAddOutput {
     position?: string;
 }
 /**
+ * `controlPlane.connection.decline`: Cancels an execution that is waiting for the caller's account, whoever submitted
+ * it. Only a user can call it. Not in the reference contract.
+ */
+export interface ConnectionDeclineInput {
+    executionId: string;
+    skill: string;
+}
+export interface ConnectionDeclineOutput {
+    /** False if the execution is not waiting for the caller's account at this tool. */
+    changed: boolean;
+    /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
+    position?: string;
+}
+/**
  * `controlPlane.connection.list`: Lists the tools that run with personal accounts, and the caller's connections to
  * them. Only a user can call it. Not in the reference contract.
  */
@@ -975,6 +989,8 @@ export interface ConnectionNeed {
 }
 export interface PersonalTool {
     connection?: Connection;
+    /** The execution that has this need. */
+    executionId?: string;
     /** Present while the execution `executionId`, or else one of the caller's own, is waiting for the caller. */
     need?: ConnectionNeed;
     skill: string;
@@ -1183,6 +1199,14 @@ export interface EvidenceCheckpointInput {
      */
     since?: string;
 }
+/** A restore from a backup. Whatever happened between its two times is missing from the log. */
+export interface Restore {
+    backupTakenAt: string;
+    /** The end of the log in the backup. */
+    cut: string;
+    /** Also identifies the epoch that the restore began. */
+    restoredAt: string;
+}
 export interface EvidenceCheckpointOutput {
     /** A signed note that contains each stream's event count and the Merkle root of its event hashes. */
     checkpoint: string;
@@ -1190,6 +1214,8 @@ export interface EvidenceCheckpointOutput {
     consistency?: Record<string, string[]>;
     /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
     position?: string;
+    /** The restores that have cut the log, oldest first. */
+    restores?: Restore[];
     /**
      * The verification key, as reported by the control plane. To verify the checkpoint, obtain the key from an
      * independent source.
@@ -2222,6 +2248,11 @@ export interface HealthGetOutput {
  * `controlPlane.hold.lift`: Lifts a hold and resumes the executions that it blocked. Not in the reference contract.
  */
 export interface HoldLiftInput {
+    /**
+     * For the hold of a restore: sends the steps that may have run after the backup, even if they are unsafe to repeat.
+     * By default, those get an unknown outcome.
+     */
+    goOn?: boolean;
     /** The number of held executions to resume per second. Defaults to 1,000. */
     perSecond?: number;
     reason?: string;
@@ -3743,6 +3774,8 @@ export interface StandingApproval {
     approvers: Actor[];
     /** The log position of the catalog when the approval began. */
     catalogue: number;
+    /** The personal account of the approved call. Calls with another account are not covered. */
+    connection?: UsedConnection;
     /** Identifies the requester, the inputs that may not differ, and the sensitive values. */
     covers: string;
     executionId: string;
@@ -4183,6 +4216,10 @@ export interface Operations {
     "connection.add": {
         input: ConnectionAddInput;
         output: ConnectionAddOutput;
+    };
+    "connection.decline": {
+        input: ConnectionDeclineInput;
+        output: ConnectionDeclineOutput;
     };
     "connection.list": {
         input: ConnectionListInput;

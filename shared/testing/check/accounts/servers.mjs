@@ -69,6 +69,9 @@ export async function companyProvider() {
 function notesServer(notes) {
   const said = (text) => ({ content: [{ type: 'text', text }] });
   const server = new McpServer({ name: 'notes', version: '1.0.0' });
+  server.registerResource('all', 'notes://all', {}, ({ href }) => ({
+    contents: [{ uri: href, text: notes.join() }],
+  }));
   server.registerTool('list', { annotations: { readOnlyHint: true } }, () => said(JSON.stringify(notes)));
   server.registerTool('add', { inputSchema: { text: z.string() } }, ({ text }) => {
     notes.push(text);

@@ -91,7 +91,10 @@ const parts = {
       [second, 'second'],
     ]) {
       await person.signIn(url, () => person.logIn(name));
+      assert.deepEqual((await person.client.listResources()).resources, []);
       const call = await person.call('notes__list', {}, 'connectUrl');
+      const waiting = await command('execution', 'list', '--waiting-for', 'connection');
+      assert.equal(waiting.total, 1, 'the list of resources is still waiting');
       assert(call.text.includes(call.connectUrl), call.text);
       if (person === second) {
         await first.page.goto(call.connectUrl);
@@ -204,6 +207,8 @@ const parts = {
     await first.page.locator('a[href^="/session/oidc"]').click();
     await first.click('Continue');
     await first.sees('Not connected');
+    await first.sees('All work, after a restore');
+    await run('--context', 'restored/context.json', 'hold', 'lift', '--restore', '--yes');
   },
 
   async 'a local user signs in without an identity provider'() {

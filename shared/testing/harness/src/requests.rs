@@ -23,6 +23,7 @@ pub fn submission(actor: Actor, text: &str) -> Submission {
         mode: Mode::Autonomous,
         deadline_at: None,
         repeats: None,
+        epoch: None,
         confirmation: None,
         schedule: None,
     }

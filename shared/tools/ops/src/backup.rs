@@ -6,6 +6,7 @@
 
 mod append;
 mod connections;
+mod epoch;
 pub mod executions;
 pub mod restore;
 pub mod retention;

@@ -138,7 +138,7 @@ fn check_consistency(
         ));
     }
     let position = evidence.position.as_ref();
-    if position.is_some_and(|position| *position != checkpoint.positions()) {
+    if position.is_some_and(|position| position.iter().ne(checkpoint.positions().iter())) {
         return Err(Failure::Unsuccessful(
             "the evidence's `position` was modified: the checkpoint is signed for a different position".to_owned(),
         ));

@@ -134,6 +134,7 @@ fn lift_arguments(hold: &Hold) -> String {
         (HoldScope::Actor(id), None) => format!("--actor {}", shell_quote(id.as_str())),
         (HoldScope::Skill(key), _) => format!("--skill {key}"),
         (HoldScope::Publisher(id), _) => format!("--publisher {}", shell_quote(id)),
+        (HoldScope::Restore, _) => "--restore".to_owned(),
         (HoldScope::All, _) => "--all".to_owned(),
     };
     format!("hold lift {scope}")

@@ -97,6 +97,7 @@ async fn a_cursor_from_after_the_backup_is_rejected_by_the_restored_log() {
 
     let (early, late) = (path("early"), path("late"));
     let world = World::up_in(place).await;
+    crate::backups::finish_review(&world);
     let forward = |cursor: &str| world.type_in(&["events", "forward", "--cursor", cursor]);
     // The log ends before the cursor, then at it, and then after it.
     for _ in 0..3 {

@@ -270,6 +270,7 @@ async fn a_restore_closes_tasks_and_revokes_standing_approvals() {
         .exits(0)
         .stdout_has("all tasks are closed");
     let restored = World::up_in(place).await;
+    crate::backups::finish_review(&restored);
     assert_eq!(approvals(&restored), json!([]));
     assert_eq!(
         restored.ask(&["task", "show", &opened.id])["task"]["status"],

@@ -147,6 +147,9 @@ payload! {
         /// retry.
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         takeover: bool,
+        /// Whether the attempt stands for a call that a restore may have lost. Nothing is sent, and its outcome is unknown.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        may_have_run: bool,
         owner: Incarnation,
         idempotency_key: Digest,
         pin: Pin,

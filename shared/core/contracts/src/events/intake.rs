@@ -53,6 +53,10 @@ payload! {
         /// The confirmation that a host offered in `call.authorize`.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         confirmation: Option<crate::confirmation::Confirmation>,
+        /// The time of the last restore, for a request with `join`. It is part of the idempotency keys, because an execution
+        /// that the restore lost may have had the same ID.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        epoch: Option<Timestamp>,
     }
 
     /// An external planner submitted a draft.
@@ -362,6 +366,9 @@ payload! {
         by: Actor,
         #[serde(default, skip_serializing_if = "Option::is_none")]
         reason: Option<String>,
+        /// Present if a restore placed the hold.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        restore: Option<crate::restore::Restore>,
         placed_at: Timestamp,
     }
 
@@ -376,6 +383,9 @@ payload! {
         /// The number of held executions to resume per second.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         per_second: Option<u32>,
+        /// Whether steps that may have run before the restore are sent again.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        go_on: bool,
         lifted_at: Timestamp,
     }
 

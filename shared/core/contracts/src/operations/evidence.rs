@@ -31,6 +31,8 @@ message! {
     }, optional {
         /// An RFC 6962 consistency proof for each stream in `since` that still contains at least as many events.
         consistency: BTreeMap<String, Vec<Digest>>,
+        /// The restores that have cut the log, oldest first.
+        restores: Vec<crate::restore::Restore>,
         position: Positions,
     }
 

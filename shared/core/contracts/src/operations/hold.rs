@@ -39,6 +39,9 @@ message! {
         /// The number of held executions to resume per second. Defaults to 1,000.
         #[schemars(extend("minimum" = 1, "maximum" = RESUMES_PER_SECOND_MAX))]
         per_second: u32,
+        /// For the hold of a restore: sends the steps that may have run after the backup, even if they are unsafe to repeat.
+        /// By default, those get an unknown outcome.
+        go_on: bool,
     }
 
     output LiftOutput {

@@ -224,6 +224,7 @@ fn requests(event: EventName) -> Value {
         EventName::IntentReceived => of_execution(json!({
             "intentId": INTENT,
             "receivedAt": AT,
+            "epoch": AT,
             "actorId": "ada@example.org",
             "channelKey": "chat",
             "actor": ada(),
@@ -410,10 +411,13 @@ fn catalogue(event: EventName) -> Value {
         })),
         EventName::PolicyActivated => merged(verdict, json!({ "activatedAt": AT })),
         EventName::PolicyRefused => merged(verdict, json!({ "refusedAt": AT })),
-        EventName::HoldPlaced => merged(hold, json!({ "placedAt": AT })),
+        EventName::HoldPlaced => merged(
+            hold,
+            json!({ "placedAt": AT, "restore": { "backupTakenAt": AT, "restoredAt": AT, "cut": "v1.00-1f4.c-9" } }),
+        ),
         EventName::HoldLifted => merged(
             hold,
-            json!({ "liftedAt": AT, "perSecond": 20, "revocation": 1 }),
+            json!({ "liftedAt": AT, "perSecond": 20, "revocation": 1, "goOn": true }),
         ),
         EventName::IncidentRaised => json!({
             "code": "POISON_MESSAGE",
@@ -539,6 +543,7 @@ fn runs(event: EventName) -> Value {
             "startedAt": AT,
             "attempt": 2,
             "takeover": true,
+            "mayHaveRun": true,
             "batchApproval": BLOCK,
             "connection": used_connection(),
             "owner": INCARNATION,

@@ -140,7 +140,14 @@ impl<'a> EffectiveStep<'a> {
     /// Returns the step's current idempotency key. The key changes each time the step is reopened.
     pub fn idempotency_key(self) -> Digest {
         let generation = self.state.map_or(0, |it| it.generation);
-        let key = idempotency_key(self.known.id, &self.planned.id, generation);
+        let mut key = idempotency_key(self.known.id, &self.planned.id, generation);
+        if let Some(epoch) = self.known.intent.epoch {
+            key = Digest::of_parts([
+                key.bytes().as_slice(),
+                b"epoch",
+                &epoch.as_millis().to_be_bytes(),
+            ]);
+        }
         match self.state.map_or(0, |it| it.polls) {
             0 => key,
             // A worker that remembers keys would otherwise return the same output for every poll.

@@ -38,7 +38,7 @@ use contracts::{
         },
         intake::{CallerReported, CallerState, CancelRequested, ExecutionSignalled},
     },
-    facts::ActorType,
+    facts::{Actor, ActorType},
     ids::RunId,
     plan::{Mode, Verdict},
     record::RecordedEvent,
@@ -200,6 +200,9 @@ fn apply(known: &mut ExecutionState, recorded: &RecordedEvent) -> FoldResult {
         Event::StepReopened(event) => interventions::reopened(known, event),
         Event::ExecutionSignalled(event) => signalled(known, event),
         Event::ExecutionCommented(event) => {
+            if known.stop.is_none() && Rules::recorded(event.rules).review_restores() {
+                note_restore(known, &event.by);
+            }
             if known.comments.len() == COMMENTS_MAX {
                 known.comments.pop_front();
             }
@@ -306,13 +309,18 @@ fn cancel_requested(known: &mut ExecutionState, event: &CancelRequested) -> Fold
         step: None,
         message: format!("cancelled by `{}`: {reason}{earlier}", event.by.id),
     });
-    if let Stage::Running(run) = &mut known.stage {
-        let is_restore = event.by.kind == ActorType::Service
-            && event.by.id.as_str() == super::intake::RESTORE_ACTOR;
-        run.cancelled_by_restore =
-            is_restore && Rules::recorded(event.rules).approve_compensation_after_restore();
+    if Rules::recorded(event.rules).approve_compensation_after_restore() {
+        note_restore(known, &event.by);
     }
     Ok(())
+}
+
+/// Makes the run's compensations require approval if `by` is a restore.
+fn note_restore(known: &mut ExecutionState, by: &Actor) {
+    if let Stage::Running(run) = &mut known.stage {
+        run.was_restored |=
+            by.kind == ActorType::Service && by.id.as_str() == super::intake::RESTORE_ACTOR;
+    }
 }
 
 fn signalled(known: &mut ExecutionState, event: &Arc<ExecutionSignalled>) -> FoldResult {

@@ -144,7 +144,7 @@ impl Run {
             (is_done && !state.compensated)
                 .then(|| format!("step `{other}` was resolved as done and remains in effect if `{id}` is compensated"))
         });
-        let restored = self.cancelled_by_restore.then(|| {
+        let restored = self.was_restored.then(|| {
             format!("the execution was restored from a backup, and may have finished or reversed step `{id}` since then")
         });
         restored

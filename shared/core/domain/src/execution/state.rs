@@ -223,8 +223,8 @@ pub struct Run {
     pub last_success_at: Timestamp,
     /// The most recently started compensation step. It must finish before another one starts.
     pub compensating: Option<StepId>,
-    /// Whether a restore cancelled the run. The log then lacks whatever the run did after the backup.
-    pub cancelled_by_restore: bool,
+    /// Whether a restore cancelled or commented on the run. The log then lacks whatever the run did after the backup.
+    pub was_restored: bool,
 }
 
 impl VerifiedPlan {
@@ -265,7 +265,7 @@ impl VerifiedPlan {
             was_paused: false,
             last_success_at: self.evaluated.verdict.verified_at,
             compensating: None,
-            cancelled_by_restore: false,
+            was_restored: false,
         }
     }
 

@@ -87,6 +87,9 @@ pub struct Step {
     pub was_retried_unresolved: bool,
     /// The time at which the step last completed.
     pub completed_at: Option<Timestamp>,
+    pub last_started_at: Option<Timestamp>,
+    /// The time at which an attempt last failed with an unknown outcome, even if that has been resolved.
+    pub last_unknown_at: Option<Timestamp>,
     /// Whether an approver rejected this compensation step.
     pub is_rejected: bool,
     /// The number of times that the step was reopened (reset to run again) after finishing. Each generation has its
@@ -360,6 +363,8 @@ impl Step {
             repeated_after: None,
             was_retried_unresolved: false,
             completed_at: None,
+            last_started_at: None,
+            last_unknown_at: None,
             is_rejected: false,
             generation: 0,
             reopened_after: 0,

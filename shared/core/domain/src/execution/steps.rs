@@ -9,6 +9,7 @@
 //! * [`offering`]: whether the step waits for its caller
 //! * [`outdated`]: whether a started call may still be sent
 //! * [`queueing`]: whether the step waits for a concurrency limit
+//! * [`restored`]: whether the step may have run before a restore
 //! * [`skipping`]: whether the step is skipped
 //! * [`warnings`]: the warnings shown to its approvers
 
@@ -20,6 +21,7 @@ mod offering;
 mod outdated;
 mod permission;
 mod queueing;
+mod restored;
 mod skipping;
 mod waiting;
 mod warnings;
@@ -518,6 +520,7 @@ fn started(
         started_at: context.now,
         attempt,
         takeover: false,
+        may_have_run: restored::may_have_run(known, run, (step, state), context.catalogue),
         connection: connecting::connection(known, step, state, context),
         batch_approval: permission::used_batch_approval(run, step, state, inputs_digest),
         owner: context.owner,

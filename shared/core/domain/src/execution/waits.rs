@@ -177,7 +177,7 @@ fn run_timers(known: &ExecutionState, run: &Run, catalogue: &Catalogue) -> Vec<W
             }),
             StepState::Started(attempt) if steps::is_ownerless(known, plan_step, catalogue) => {
                 waits.push(Wait {
-                    due: steps::wait_ends_at(known, plan_step, attempt),
+                    due: steps::wait_ends_at(known, plan_step, attempt.started_at),
                     kind: WaitKind::Elapsed(plan_step.id.clone()),
                 });
             }

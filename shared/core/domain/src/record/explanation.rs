@@ -173,7 +173,7 @@ fn explain_hold(record: &ExecutionRecord, HeldSteps { hold, steps }: &HeldSteps)
     let by = &hold.placed_by;
     let at = hold.placed_at;
     let description = match &hold.scope {
-        HoldScope::All => "All new work".to_owned(),
+        HoldScope::Restore | HoldScope::All => "All new work".to_owned(),
         HoldScope::Actor(id) => match hold.revocation {
             Some(number) => {
                 format!("All work requested by the revoked principal `{id}` (revocation {number})")

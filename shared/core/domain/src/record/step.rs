@@ -133,8 +133,8 @@ pub(super) fn summarize_step(known: &ExecutionState, plan_step: &PlanStep) -> St
         StepState::Proposed { .. } => summary.status = StepStatus::Proposed,
         StepState::Started(attempt) => {
             summary.status = StepStatus::Started;
-            let is_wait = steps::is_wait_only(plan_step);
-            let ends_at = is_wait.then(|| steps::wait_ends_at(known, plan_step, attempt));
+            let ends_at = steps::is_wait_only(plan_step)
+                .then(|| steps::wait_ends_at(known, plan_step, attempt.started_at));
             let question = attempt.question.as_ref().filter(|it| it.is_open(known));
             summary.awaited_answer = question.map(|it| it.asked.question_id.clone());
             summary.awaited_signal = known.effective_for(plan_step).signal_name();

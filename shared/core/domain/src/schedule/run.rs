@@ -200,6 +200,7 @@ pub fn submission(
         mode: created.mode,
         deadline_at: created.deadline_after_ms.map(|ms| now.plus_ms(ms)),
         repeats: None,
+        epoch: None,
         confirmation: None,
         schedule: Some(Occurrence {
             id: created.schedule_id.clone(),

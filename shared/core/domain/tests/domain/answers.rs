@@ -171,7 +171,7 @@ fn every_error_code_of_a_command_is_in_the_table() {
 
 /// A new execution command must be added to the table. Bulk commands are exempt: they respond for each execution as
 /// the single command does. `caller_steps` covers the `call` commands. No row belongs to a task, so
-/// `tasks::confirmations` covers `task.confirm`.
+/// `tasks::confirmations` covers `task.confirm`. `connection.decline` is a cancellation, which the `accounts` check covers.
 #[test]
 fn every_execution_command_is_in_the_table() {
     let covered: BTreeSet<OperationName> =
@@ -184,6 +184,7 @@ fn every_execution_command_is_in_the_table() {
         if entry.key.rsplit('.').next() == Some("many")
             || entry.key.starts_with("controlPlane.call.")
             || operation == OperationName::TaskConfirm
+            || operation == OperationName::ConnectionDecline
         {
             continue;
         }

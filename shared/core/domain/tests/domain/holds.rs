@@ -65,6 +65,7 @@ fn a_hold_on_a_skill_covers_the_parts_that_it_was_split_into() {
         placed.place(
             &workspace(),
             &HoldPlaced {
+                restore: None,
                 rules,
                 ..HoldPlaced::clone(event)
             },

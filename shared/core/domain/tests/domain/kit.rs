@@ -102,6 +102,7 @@ pub fn submission(draft: Option<Value>) -> Submission {
         mode: Mode::Autonomous,
         deadline_at: None,
         repeats: None,
+        epoch: None,
         confirmation: None,
         schedule: None,
     }

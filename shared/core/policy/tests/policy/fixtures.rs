@@ -145,6 +145,7 @@ pub fn intent(text: &str) -> IntentReceived {
         mode: Mode::Autonomous,
         deadline_at: None,
         repeats: None,
+        epoch: None,
         confirmation: None,
         schedule: None,
         rules: RULES_VERSION,

@@ -1103,6 +1103,21 @@ class ConnectionAddOutput(TypedDict):
     position: NotRequired[str]
 
 
+class ConnectionDeclineInput(TypedDict):
+    """`controlPlane.connection.decline`: Cancels an execution that is waiting for the caller's account, whoever
+    submitted it. Only a user can call it. Not in the reference contract."""
+
+    executionId: str
+    skill: str
+
+
+class ConnectionDeclineOutput(TypedDict):
+    # False if the execution is not waiting for the caller's account at this tool.
+    changed: bool
+    # An opaque log position. Pass it back unchanged; do not parse or compare it.
+    position: NotRequired[str]
+
+
 class ConnectionListInput(TypedDict):
     """`controlPlane.connection.list`: Lists the tools that run with personal accounts, and the caller's connections to
     them. Only a user can call it. Not in the reference contract."""
@@ -1126,6 +1141,8 @@ class ConnectionNeed(TypedDict):
 
 class PersonalTool(TypedDict):
     connection: NotRequired[Connection]
+    # The execution that has this need.
+    executionId: NotRequired[str]
     # Present while the execution `executionId`, or else one of the caller's own, is waiting for the caller.
     need: NotRequired[ConnectionNeed]
     skill: str
@@ -1344,6 +1361,16 @@ class EvidenceCheckpointInput(TypedDict):
     since: NotRequired[str]
 
 
+class Restore(TypedDict):
+    """A restore from a backup. Whatever happened between its two times is missing from the log."""
+
+    backupTakenAt: str
+    # The end of the log in the backup.
+    cut: str
+    # Also identifies the epoch that the restore began.
+    restoredAt: str
+
+
 class EvidenceCheckpointOutput(TypedDict):
     # A signed note that contains each stream's event count and the Merkle root of its event hashes.
     checkpoint: str
@@ -1351,6 +1378,8 @@ class EvidenceCheckpointOutput(TypedDict):
     consistency: NotRequired[dict[str, list[str]]]
     # An opaque log position. Pass it back unchanged; do not parse or compare it.
     position: NotRequired[str]
+    # The restores that have cut the log, oldest first.
+    restores: NotRequired[list[Restore]]
     # The verification key, as reported by the control plane. To verify the checkpoint, obtain the key from an
     # independent source.
     verifier: str
@@ -2414,6 +2443,9 @@ class HoldLiftInput(TypedDict):
     """`controlPlane.hold.lift`: Lifts a hold and resumes the executions that it blocked. Not in the reference
     contract."""
 
+    # For the hold of a restore: sends the steps that may have run after the backup, even if they are unsafe to repeat.
+    # By default, those get an unknown outcome.
+    goOn: NotRequired[bool]
     # The number of held executions to resume per second. Defaults to 1,000.
     perSecond: NotRequired[int]
     reason: NotRequired[str]
@@ -3998,6 +4030,8 @@ class StandingApproval(TypedDict):
     approvers: list[Actor]
     # The log position of the catalog when the approval began.
     catalogue: int
+    # The personal account of the approved call. Calls with another account are not covered.
+    connection: NotRequired[UsedConnection]
     # Identifies the requester, the inputs that may not differ, and the sensitive values.
     covers: str
     executionId: str
@@ -4469,6 +4503,11 @@ class Asks:
 
     @overload
     def ask(
+        self, operation: Literal["connection.decline"], input: ConnectionDeclineInput
+    ) -> ConnectionDeclineOutput: ...
+
+    @overload
+    def ask(
         self, operation: Literal["connection.list"], input: ConnectionListInput = ...
     ) -> ConnectionListOutput: ...
 
@@ -4932,6 +4971,11 @@ class AsksAsync:
     async def ask(
         self, operation: Literal["connection.add"], input: ConnectionAddInput
     ) -> ConnectionAddOutput: ...
+
+    @overload
+    async def ask(
+        self, operation: Literal["connection.decline"], input: ConnectionDeclineInput
+    ) -> ConnectionDeclineOutput: ...
 
     @overload
     async def ask(

@@ -115,7 +115,7 @@ impl Holds {
         sequence: u64,
     ) -> Vec<String> {
         let covers = |hold: &PlacedHold| match &hold.scope {
-            HoldScope::All => true,
+            HoldScope::Restore | HoldScope::All => true,
             HoldScope::Actor(id) => {
                 // A revocation's hold covers neither earlier nor later principals with the name.
                 let is_revoked =

@@ -96,7 +96,12 @@ impl Changes {
                     .reason(it.reason.as_ref())
             }
             Event::HoldPlaced(it) => {
-                Change::new(&it.scope, Some(&it.by)).reason(it.reason.as_ref())
+                let cut = it
+                    .restore
+                    .as_ref()
+                    .map(contracts::restore::Restore::describe_cut);
+                Change::new(&it.scope.label(None), Some(&it.by))
+                    .reason(cut.as_ref().or(it.reason.as_ref()))
             }
             Event::HoldLifted(it) => {
                 Change::new(&it.scope.label(it.revocation), Some(&it.by)).reason(it.reason.as_ref())

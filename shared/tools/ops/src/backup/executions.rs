@@ -9,10 +9,9 @@ use std::sync::Arc;
 
 use client::failure::Failure;
 use contracts::{
-    event::Service, facts::Actor, ids::ExecutionId, plan::Status, subject::AggregateId,
-    time::Timestamp,
+    event::Service, ids::ExecutionId, plan::Status, subject::AggregateId, time::Timestamp,
 };
-use domain::execution::{Execution, intake};
+use domain::execution::{Execution, ExecutionState, intake};
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 use host::{
     aggregate::load,
@@ -83,35 +82,56 @@ fn aggregate(execution: &Unfinished) -> Result<(AggregateId, ExecutionId), Failu
 /// Cancels the executions by storing the same event that intake stores for a cancellation request.
 pub async fn cancel(broker: &BrokerSettings, unfinished: &[Unfinished]) -> Result<(), Failure> {
     let by = restore_actor()?;
-    let journal = crate::log::connect(&broker.required_options(Service::Intake.as_str())?).await?;
-    let cancelled = stream::iter(unfinished)
-        .map(|it| cancel_one(&journal, &by, it))
-        .buffer_unordered(CONCURRENCY)
-        .try_collect::<()>();
-    let cancelled = cancelled.await;
-    journal.close().await;
-    cancelled
+    let reason = Some(contracts::wording::CANCELLED_BY_RESTORE);
+    request_all(broker, unfinished, |known, now| {
+        intake::cancel(known, &by, reason, now)
+    })
+    .await
 }
 
-async fn cancel_one(
+/// Comments on the executions, which warns their approvers and makes their compensations require approval.
+pub async fn mark(
+    broker: &BrokerSettings,
+    unfinished: &[Unfinished],
+    backup_taken_at: Timestamp,
+) -> Result<(), Failure> {
+    let by = restore_actor()?;
+    let text = format!(
+        "Restored from a backup taken at {backup_taken_at}. This request may have run, or been rejected or cancelled, since then."
+    );
+    request_all(broker, unfinished, |known, now| {
+        // Only an execution that is stopping or full accepts no comment.
+        Ok(intake::comment(known, &text, &by, now).unwrap_or_default())
+    })
+    .await
+}
+
+async fn request_all(
+    broker: &BrokerSettings,
+    unfinished: &[Unfinished],
+    decide: impl Fn(&ExecutionState, Timestamp) -> intake::Decision,
+) -> Result<(), Failure> {
+    let journal = crate::log::connect(&broker.required_options(Service::Intake.as_str())?).await?;
+    let stored = stream::iter(unfinished)
+        .map(|it| request(&journal, it, &decide))
+        .buffer_unordered(CONCURRENCY)
+        .try_collect()
+        .await;
+    journal.close().await;
+    stored
+}
+
+async fn request(
     journal: &Arc<dyn Journal>,
-    by: &Actor,
     execution: &Unfinished,
+    decide: impl Fn(&ExecutionState, Timestamp) -> intake::Decision,
 ) -> Result<(), Failure> {
     let (aggregate, id) = aggregate(execution)?;
     let state = load(journal.as_ref(), &aggregate, execution.version).await;
     let state: Execution = state.map_err(anyhow::Error::new)?;
     let now = System.now();
-    let events = intake::require_existing(&state, id).and_then(|known| {
-        intake::cancel(
-            known,
-            by,
-            Some(contracts::wording::CANCELLED_BY_RESTORE),
-            now,
-        )
-    });
-    let events = match events {
-        // The execution is already stopping and cannot resume, so there is nothing to cancel.
+    let events = match intake::require_existing(&state, id).and_then(|known| decide(known, now)) {
+        // The execution is already stopping, and cannot resume.
         Err(intake::Rejection::Finished(_)) => Vec::new(),
         events => events.map_err(anyhow::Error::new)?,
     };

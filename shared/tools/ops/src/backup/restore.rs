@@ -10,7 +10,7 @@ use replay::{Report, report::LISTED_MAX};
 use serde::Serialize;
 
 use super::{
-    Backup, connections, executions, retention,
+    Backup, connections, epoch, executions, retention,
     schedules::{self, MissedRuns},
     snapshot_error, snapshot_path, tasks,
 };
@@ -22,8 +22,10 @@ use crate::{
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, clap::ValueEnum)]
 pub enum UnfinishedAction {
-    /// Resume unfinished executions from their state in the backup
+    /// Send nothing until `hold lift --restore`
     #[default]
+    Hold,
+    /// Resume unfinished executions from their state in the backup
     GoOn,
     /// Cancel unfinished executions, discard intents that were queued for intake, and skip missed scheduled runs
     Cancel,
@@ -39,6 +41,9 @@ pub struct RestoreSummary {
     /// The workspaces in which a legal hold now suspends erasure.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub held: Vec<WorkspaceId>,
+    /// The workspaces in which nothing runs until an operator has reviewed the restore.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub awaiting_review: Vec<WorkspaceId>,
     #[serde(flatten)]
     pub replay: Report,
 }
@@ -119,16 +124,21 @@ impl Backup {
         is_current: bool,
         broker: &BrokerSettings,
     ) -> Result<RestoreSummary, Failure> {
-        let held = if is_current {
-            Vec::new()
-        } else {
+        let mut awaiting_review = Vec::new();
+        let mut held = Vec::new();
+        if !is_current {
+            awaiting_review =
+                epoch::begin(broker, self.taken_at, unfinished, &replay.unfinished).await?;
             tasks::end(broker, &replay.active_tasks).await?;
             connections::end(broker).await?;
-            retention::hold(broker).await?
-        };
+            held = retention::hold(broker).await?;
+            if unfinished == UnfinishedAction::Hold {
+                executions::mark(broker, &replay.unfinished, self.taken_at).await?;
+            }
+        }
         let mut cancelled = 0;
         match unfinished {
-            UnfinishedAction::GoOn => {
+            UnfinishedAction::Hold | UnfinishedAction::GoOn => {
                 executions::wake(broker, &replay.unfinished).await?;
                 schedules::resume(broker, MissedRuns::CatchUp(self.taken_at)).await?;
             }
@@ -143,6 +153,7 @@ impl Backup {
             cancelled,
             left_out: skipped,
             held,
+            awaiting_review,
             replay,
         })
     }

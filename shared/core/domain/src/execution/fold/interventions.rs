@@ -374,7 +374,7 @@ fn resumed_rollback(last: &Run, event: &RetryRequested) -> FoldResult<Run> {
     let mut run = Run {
         number: last.number + 1,
         compensating: None,
-        cancelled_by_restore: false,
+        was_restored: false,
         ..last.clone()
     };
     for id in &event.compensations {

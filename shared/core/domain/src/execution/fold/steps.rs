@@ -241,6 +241,7 @@ pub(super) fn started(
     step.call_digest = step.offer.take().and_then(|it| it.claim?.call_digest);
     step.was_reported = false;
     step.attempts = event.attempt;
+    step.last_started_at = Some(event.started_at);
     step.connection.clone_from(&event.connection);
     step.reservations.record_attempt();
     let earlier_token = step.tokens.insert(event.attempt, event.token_hash);
@@ -478,6 +479,7 @@ pub(super) fn failed(known: &mut ExecutionState, event: &Arc<StepFailed>) -> Fol
             delays_compensation: delays_compensation(event.rules),
         };
         step.unknown_outcomes.insert(event.attempt, unknown_outcome);
+        step.last_unknown_at = Some(event.failed_at);
     }
     if event.polled.is_some() {
         step.polls += 1;

@@ -42,6 +42,9 @@ pub struct Submission {
     /// Not part of any digest, so that a repeated call finds its approval whichever confirmation it offers.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub confirmation: Option<Confirmation>,
+    /// See [`IntentReceived::epoch`].
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub epoch: Option<Timestamp>,
 }
 
 impl Submission {
@@ -57,6 +60,7 @@ impl Submission {
             mode: event.mode,
             deadline_at: event.deadline_at,
             repeats: event.repeats,
+            epoch: event.epoch,
             confirmation: event.confirmation.clone(),
             schedule: event.schedule.clone(),
         }
@@ -185,6 +189,7 @@ pub fn submit(
                 mode: submission.mode,
                 deadline_at: submission.deadline_at,
                 repeats: submission.repeats,
+                epoch: submission.epoch,
                 confirmation: submission.confirmation.clone(),
                 schedule: submission.schedule.clone(),
                 rules: RULES_VERSION,

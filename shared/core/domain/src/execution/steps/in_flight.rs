@@ -92,6 +92,7 @@ fn take_over(
         started_at: context.now,
         attempt: number,
         takeover: true,
+        may_have_run: false,
         batch_approval: None,
         connection: run.steps.get(&step.id).and_then(|it| it.connection.clone()),
         owner: context.owner,

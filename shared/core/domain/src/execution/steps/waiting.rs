@@ -55,18 +55,18 @@ fn entry_point<'a>(
 }
 
 /// Returns the time at which a started timer completes or a `core.signal` times out.
-pub fn wait_ends_at(known: &ExecutionState, step: &PlanStep, attempt: &Attempt) -> Timestamp {
+pub fn wait_ends_at(known: &ExecutionState, step: &PlanStep, started_at: Timestamp) -> Timestamp {
     let inputs = known.effective_for(step).inputs().ok();
     let ms = if awaits_signal(step) {
         inputs.map(|inputs| signal_ms(&inputs))
     } else if step.uses.key.as_str() == DATE_SKILL {
         inputs
             .and_then(|it| wait_until(&it).ok())
-            .map(|until| until.since_ms(attempt.started_at))
+            .map(|until| until.since_ms(started_at))
     } else {
         inputs.and_then(|inputs| wait_ms(&inputs))
     };
-    attempt.started_at.plus_ms(ms.unwrap_or(0))
+    started_at.plus_ms(ms.unwrap_or(0))
 }
 
 /// Returns whether a step only waits for a timer or a signal. No process owns such a step or takes it over.
@@ -92,7 +92,7 @@ pub(super) fn finish_wait(
     attempt: &Attempt,
     context: &Context<'_>,
 ) -> Transition {
-    let ends_at = wait_ends_at(known, step, attempt);
+    let ends_at = wait_ends_at(known, step, attempt.started_at);
     let is_in_time =
         |it: &&ExecutionSignalled| it.signalled_at <= ends_at || !known.rules.ignore_late_signals();
     let signal = awaits_signal(step).then(|| received_signal(known, step).filter(is_in_time));

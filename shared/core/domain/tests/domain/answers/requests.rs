@@ -167,6 +167,7 @@ fn original(world: &World) -> Submission {
         mode: intent.mode,
         deadline_at: intent.deadline_at,
         repeats: intent.repeats,
+        epoch: None,
         confirmation: intent.confirmation,
         schedule: intent.schedule,
     }

@@ -132,6 +132,7 @@ impl Registry {
     pub fn hold(&mut self, scope: &str) {
         let scope: HoldScope = scope.parse().unwrap();
         let placed = HoldPlaced {
+            restore: None,
             scope: scope.clone(),
             by: actor("ann"),
             reason: Some("a bad day".to_owned()),
@@ -149,6 +150,7 @@ impl Registry {
     pub fn lift_numbered(&mut self, scope: &str, revocation: Option<u32>) {
         let scope: HoldScope = scope.parse().unwrap();
         let lifted = HoldLifted {
+            go_on: false,
             scope: scope.clone(),
             revocation,
             by: actor("ann"),

@@ -302,6 +302,7 @@ pub fn sample(name: EventName, world: &World) -> Event {
         }
         .into(),
         EventName::HoldPlaced => intake::HoldPlaced {
+            restore: None,
             scope: HoldScope::All,
             by,
             reason: None,
@@ -310,6 +311,7 @@ pub fn sample(name: EventName, world: &World) -> Event {
         }
         .into(),
         EventName::HoldLifted => intake::HoldLifted {
+            go_on: false,
             scope: HoldScope::All,
             revocation: None,
             by,
@@ -691,6 +693,7 @@ pub fn sample(name: EventName, world: &World) -> Event {
         }
         .into(),
         EventName::StepStarted => executor::StepStarted {
+            may_have_run: false,
             connection: None,
             batch_approval: None,
             execution_id,

@@ -1,6 +1,10 @@
 //! A standing approval covers one personal account.
 
-use contracts::{plan::Status, task::StandingRequest};
+use contracts::{
+    facts::{Actor, ActorType},
+    plan::Status,
+    task::StandingRequest,
+};
 use serde_json::json;
 
 use super::desk::{Desk, action};
@@ -12,7 +16,11 @@ async fn approved_with_first_account() -> Desk {
         json!({ "personalAccounts": true, "actions": { "note": action("write", &json!({})) } });
     let skill = json!({ "key": "shop", "version": "2.0.0", "metadata": metadata });
     desk.world.install_skill(signed(&skill)).await;
-    desk.actor = ada();
+    desk.actor = Actor {
+        kind: ActorType::Agent,
+        client: Some("editor".to_owned()),
+        ..ada()
+    };
     desk.world.connect(1).await;
     let id = desk.waits("shop/note", json!({ "text": "a" }), "").await;
     let terms = StandingRequest {
