@@ -103,6 +103,7 @@ async fn a_wrong_key_or_an_interrupted_rotation_loses_nothing() {
     .exits(0);
     assert!(!contains(&data, MARKER));
     let mut world = World::up_in(restored).await;
+    crate::backups::finish_review(&world);
     world.stop().await;
 
     fs::write(&key, "2".repeat(64)).unwrap();
