@@ -6,6 +6,7 @@ pub mod ballot;
 pub mod bundle_findings;
 pub mod call;
 pub mod execution;
+pub mod execution_list;
 pub mod policy_references;
 pub mod protection;
 pub mod rules;

@@ -17,6 +17,7 @@ use terminal::{
 };
 
 use super::list::{self, Filter};
+use crate::output::execution_list;
 
 /// The number of executions previewed before the confirmation prompt.
 const PREVIEW_COUNT: usize = 5;
@@ -301,7 +302,7 @@ fn render_matches(screen: Screen, page: &ListOutput) -> String {
     } else {
         format!("\n{}", screen.faint(&format!("and {more} more")))
     };
-    format!("{text}\n{}{more}", list::table(screen, first))
+    format!("{text}\n{}{more}", execution_list::table(screen, first))
 }
 
 fn render_outcome(screen: Screen, outcome: &Outcome) -> String {

@@ -4,8 +4,7 @@ use client::{api::Api, calls, failure::Failure};
 use contracts::{
     ids::{PrincipalId, ScheduleId, SkillKey, TaskId},
     operations::{
-        execution::{ExecutionSummary, ListInput, ListOutput, WaitingFor},
-        intent::called_action,
+        execution::{ListInput, ListOutput, WaitingFor},
         several::Several,
     },
     plan::{Mode, RiskTier, Status, Verdict},
@@ -14,11 +13,11 @@ use contracts::{
     time::Timestamp,
 };
 use serde_json::json;
-use terminal::{screen::Screen, session::GlobalArgs};
+use terminal::session::GlobalArgs;
 
 use crate::{
     arguments::{parse_enum, parse_status, parse_timestamp},
-    output::call,
+    output::execution_list::table,
 };
 
 /// The page size for `--all`: the server's maximum.
@@ -181,50 +180,6 @@ impl Filter {
             at_least: None,
         }
     }
-}
-
-pub fn table(screen: Screen, items: &[ExecutionSummary]) -> String {
-    let row = |item: &ExecutionSummary| {
-        let waits = item.waiting_for.iter().flatten();
-        let waits: Vec<_> = waits.map(|wait| wait.as_str()).collect();
-        let is_outcome_unknown = item.may_have_been_done == Some(true);
-        let error = item.error_code.clone().unwrap_or_default();
-        vec![
-            item.execution_id.to_string(),
-            item.status.as_str().to_owned(),
-            item.mode.map_or("", Mode::as_str).to_owned(),
-            item.risk_tier.map_or("", |tier| tier.as_str()).to_owned(),
-            item.updated_at.to_string(),
-            item.verdict.map_or("", Verdict::as_str).to_owned(),
-            waits.join(", "),
-            if is_outcome_unknown {
-                format!("outcome unknown; {error}")
-                    .trim_end_matches([';', ' '])
-                    .to_owned()
-            } else {
-                error
-            },
-            match &item.summary {
-                Some(summary) if item.text.as_deref().and_then(called_action).is_some() => {
-                    call::title(summary)
-                }
-                Some(_) | None => item.text.clone().unwrap_or_default(),
-            },
-        ]
-    };
-    let rows: Vec<_> = items.iter().map(row).collect();
-    let headings = [
-        "EXECUTION",
-        "STATUS",
-        "MODE",
-        "RISK",
-        "UPDATED",
-        "VERDICT",
-        "WAITING FOR",
-        "ERROR",
-        "TEXT",
-    ];
-    screen.table(&headings, &rows)
 }
 
 fn parse_verdict(text: &str) -> Result<Verdict, String> {

@@ -13,7 +13,7 @@ use terminal::{
     screen::{Screen, count, sanitize_text},
 };
 
-use crate::commands::execution::list;
+use crate::output::execution_list;
 
 const SHOWN_MAX: u32 = 100;
 
@@ -50,7 +50,10 @@ impl Args {
         let found: execution::ListOutput =
             calls::with_summaries(api, OperationName::ExecutionList, &input).await?;
         if !found.items.is_empty() {
-            screen.line(&format!("\n{}\n", list::table(screen, &found.items)));
+            screen.line(&format!(
+                "\n{}\n",
+                execution_list::table(screen, &found.items)
+            ));
         }
         if found.total > u64::from(SHOWN_MAX) {
             screen.line(&format!(
