@@ -503,6 +503,7 @@ fn plans(event: EventName) -> Value {
     }
 }
 
+#[expect(clippy::too_many_lines, reason = "one arm for each kind of event")]
 fn runs(event: EventName) -> Value {
     match event {
         EventName::ExecutionStarted => of_run(json!({
