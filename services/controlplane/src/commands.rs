@@ -5,6 +5,7 @@ pub mod approvals;
 pub mod ask;
 pub mod backup;
 pub mod bridge;
+pub mod cluster;
 pub mod doctor;
 pub mod drafter;
 pub mod erase;
@@ -173,7 +174,10 @@ enum Command {
     /// Manage the contexts saved by `login`
     #[command(subcommand)]
     Context(login::Command),
-    /// Create the JetStream streams; no other command creates them
+    /// Set up production hosts
+    #[command(subcommand)]
+    Cluster(cluster::Command),
+    /// Create the JetStream streams
     Install(install::Args),
     /// Print a nats-server configuration with least-privilege permissions for each service
     BrokerConfig(install::BrokerConfigArgs),
@@ -325,6 +329,7 @@ async fn dispatch(command: Command, global: &GlobalArgs) -> Result<ExitCode, Fai
         Command::Context(command) => login::run(command, global)?,
         Command::User(command) => user::run(command, global).await?,
         Command::Workspace(command) => workspace::run(command, global).await?,
+        Command::Cluster(command) => Box::pin(dispatch_cluster(command, global)).await?,
         Command::Install(args) => install::run(args, global).await?,
         Command::BrokerConfig(args) => install::broker_config(&args)?,
         Command::Doctor(args) => return doctor::run(*args, global).await,
@@ -350,6 +355,16 @@ async fn dispatch(command: Command, global: &GlobalArgs) -> Result<ExitCode, Fai
         Command::Completion { shell } => print_completions(shell),
     }
     Ok(ExitCode::SUCCESS)
+}
+
+async fn dispatch_cluster(command: cluster::Command, global: &GlobalArgs) -> Result<(), Failure> {
+    let screen = global.screen();
+    match command {
+        cluster::Command::Init(args) => cluster::init(&args, screen),
+        cluster::Command::Join(args) => cluster::join(&args, screen).await,
+        cluster::Command::Install(args) => Box::pin(cluster::install(&args, screen)).await,
+        cluster::Command::Restore(args) => Box::pin(restore::run(args.expand()?, global)).await,
+    }
 }
 
 fn print_completions(shell: Shell) {

@@ -61,6 +61,7 @@ const GROUPS: [(&str, &[&str]); 6] = [
         "Operate",
         &[
             "doctor",
+            "cluster",
             "backup",
             "restore",
             "erase",

@@ -43,6 +43,8 @@ mod caller_steps;
 mod causes;
 #[path = "controlplane_it/client_sign_in.rs"]
 mod client_sign_in;
+#[path = "controlplane_it/cluster_setup.rs"]
+mod cluster_setup;
 #[path = "controlplane_it/coding_hook.rs"]
 mod coding_hook;
 #[path = "controlplane_it/connections.rs"]

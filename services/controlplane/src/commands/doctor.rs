@@ -5,7 +5,7 @@ use std::{collections::BTreeSet, fs::DirEntry, io, process::ExitCode};
 use client::{context::WorkspaceCredentials, failure::Failure};
 use contracts::ids::WorkspaceId;
 use ops::doctor::{
-    access, addresses, broker, certificates, clocks, disk,
+    access, addresses, backup, broker, certificates, checkpoints, clocks, disk,
     finding::{Finding, State},
     incidents, notices, permissions, publishers,
     setup::{Args, Setup},
@@ -67,6 +67,14 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<ExitCode, Failure> {
                 findings: disk::check(&setup, &broker),
             },
             Group {
+                about: "backup",
+                findings: Box::pin(backup::check(&setup, &broker)).await?,
+            },
+            Group {
+                about: "evidence",
+                findings: checkpoints::check(&setup).await.into_iter().collect(),
+            },
+            Group {
                 about: "people",
                 findings: access::check(&setup, &broker, &global.command_prefix()).await?,
             },
@@ -116,17 +124,20 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<ExitCode, Failure> {
             },
         ]);
     }
+    Ok(print_report(global.screen(), groups, is_reached))
+}
+
+fn print_report(screen: Screen, mut groups: Vec<Group>, is_reached: bool) -> ExitCode {
     groups.retain(|group| !group.findings.is_empty());
     let findings = groups.iter().flat_map(|group| &group.findings);
     let wrong = findings.filter(|it| it.state == State::Wrong).count();
     let report = Report { wrong, groups };
-    let screen = global.screen();
     screen.print_result(&report, || render_report(screen, &report));
-    Ok(ExitCode::from(match (is_reached, wrong) {
+    ExitCode::from(match (is_reached, wrong) {
         (false, _) => 3,
         (true, 0) => 0,
         (true, _) => 1,
-    }))
+    })
 }
 
 /// Reports the other workspaces of a local control plane, because most checks cover only the context's workspace.

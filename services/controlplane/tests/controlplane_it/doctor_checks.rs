@@ -4,16 +4,17 @@ use std::fs;
 
 use contracts::time::Timestamp;
 use journal::{
-    jetstream::{Server, ServerDetails},
+    jetstream::{BackupStatus, Server, ServerDetails},
     layout::StreamCount,
     permissions::Permissions,
 };
 use ops::doctor::{
     access::{self, AccessInfo, Policy},
     addresses::{self, ClockSample, Probe, Reply},
+    backup::{self, Backup},
     broker::{self, Broker, BrokerInfo},
     certificates::{self, Certificate, ServerCertificate},
-    clocks,
+    checkpoints, clocks,
     disk::{self, StorageUsage},
     finding::{Finding, State},
     permissions::{self, ReportedPermissions as Reported, User},
@@ -91,6 +92,32 @@ fn the_clock_check_allows_for_the_response_time() {
     fails(&given(107_000, 1), "is 6 s ahead of");
     fails(&given(95_000, 1), "is 4 s behind");
     then(&clocks::evaluate(&[]), &[(State::Unknown, "")]);
+}
+
+#[test]
+fn a_backup_must_be_complete_and_current() {
+    let given = |backup| [backup::evaluate(&"/backup".parse().unwrap(), &backup)];
+    let behind = |lag_ms| {
+        given(Backup::Shipped(BackupStatus {
+            taken_at: at(0),
+            pending: 3,
+            lag_ms,
+        }))
+    };
+    passes(&behind(2_000), "2 s behind");
+    fails(&behind(90_000), "90 s behind, and lacks 3 events");
+    then(
+        &given(Backup::Incomplete),
+        &[(State::Warning, "not complete")],
+    );
+}
+
+#[test]
+fn the_projector_must_have_the_expected_checkpoint_key() {
+    let given = |reported| [checkpoints::evaluate(reported, Some("ours"))];
+    passes(&given(Some("ours")), "signs checkpoints");
+    fails(&given(None), "no checkpoint key");
+    then(&given(Some("another")), &[(State::Warning, "differs")]);
 }
 
 #[test]
@@ -280,6 +307,12 @@ async fn a_control_plane_passes_all_checks_until_it_is_broken() {
     assert!(wrong.iter().all(is_full_disk), "{wrong:?}");
     healthy.exits(i32::from(!wrong.is_empty()));
     assert_eq!(texts(&healthy.out, "unknown"), Vec::<String>::new());
+    assert_eq!(texts(&healthy.out, "warning"), Vec::<String>::new());
+    healthy.stdout_has_all(&[
+        "s behind the log",
+        "same disk as the broker",
+        "signs checkpoints",
+    ]);
     for group in [
         "addresses",
         "broker",
@@ -329,7 +362,9 @@ async fn streams_and_users_are_checked_on_a_broker_without_services() {
     let login = ["--nats-password-file", &password];
     let installed = type_in(&[&install[..], &login, &streams].concat());
     installed.exits(0);
-    doctor()
-        .exits(0)
-        .stdout_has_all(&["survive a power failure", "11 of the broker's users"]);
+    doctor().exits(0).stdout_has_all(&[
+        "survive a power failure",
+        "11 of the broker's users",
+        "has no storage",
+    ]);
 }

@@ -6,6 +6,7 @@
 //! * [`addresses`]: whether the API and the services respond
 //! * [`certificates`]: trust and expiry
 //! * [`broker`]: versions, streams, durability; [`disk`]: free space
+//! * [`backup`]: the storage and its lag; [`checkpoints`]: the key that signs evidence
 //! * [`permissions`]: the permissions of broker users
 //! * [`clocks`]: clock skew
 //! * [`access`]: tokens, and the approvers that policies require
@@ -18,8 +19,10 @@
 pub mod access;
 pub mod addresses;
 pub mod agents;
+pub mod backup;
 pub mod broker;
 pub mod certificates;
+pub mod checkpoints;
 pub mod clocks;
 pub mod disk;
 pub mod erasure;

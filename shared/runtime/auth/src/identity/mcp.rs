@@ -19,11 +19,16 @@ pub struct AuthorizationServers {
 }
 
 impl Providers {
+    pub fn authorization_servers(&self) -> AuthorizationServers {
+        AuthorizationServers::among(self.current().iter().map(|it| &it.provider))
+    }
+}
+
+impl AuthorizationServers {
     /// Returns the providers that have users. Clients request one set of scopes and choose the first issuer, so the
     /// scopes are those of the first.
-    pub fn authorization_servers(&self) -> AuthorizationServers {
-        let all = self.current();
-        let providers = all.iter().map(|it| &it.provider).filter(|provider| {
+    pub fn among<'a>(all: impl Iterator<Item = &'a Provider> + Clone) -> Self {
+        let providers = all.filter(|provider| {
             let mut kinds = provider
                 .kind
                 .constant
@@ -33,7 +38,7 @@ impl Providers {
         });
         let first = providers.clone().take(1);
         let scopes = first.flat_map(|it| [&it.mcp.scope].into_iter().chain(&it.mcp.extra_scopes));
-        AuthorizationServers {
+        Self {
             scopes: scopes.cloned().collect(),
             issuers: providers.map(|it| it.issuer.clone()).collect(),
         }

@@ -79,7 +79,8 @@ pub async fn check(setup: &Setup, broker: &Broker) -> Result<Vec<Finding>, Failu
 
 pub fn evaluate(users: &[User]) -> Vec<Finding> {
     const REGENERATE: &str = "regenerate the broker configuration with `controlplane broker-config` and reload the broker; \
-     include `--principals`; `controlplane up` does this on startup for its own broker";
+     include `--principals`; in a cluster, repeat `cluster init` and `cluster join`; \
+     `controlplane up` does this on startup for its own broker";
     let problems: Vec<Finding> = users
         .iter()
         .filter_map(|User { name, required: needs, reported: actual }| match actual {

@@ -1,0 +1,162 @@
+//! Checks that the log has a storage, and that the continuous backup in it is current.
+
+use std::{
+    os::unix::fs::MetadataExt as _,
+    path::{Path, PathBuf},
+    time::Duration,
+};
+
+use client::failure::Failure;
+use contracts::wording::count;
+use journal::{
+    Connection as _, format_error_chain,
+    generation::{Binding, Location, StorageError},
+    jetstream::{BackupStatus, JetStreamJournal},
+    permissions::OPERATOR,
+};
+use tokio::time::{Instant, sleep, timeout};
+
+use super::{broker::Broker, finding::Finding, setup::Setup};
+
+/// Thirty missed shipments.
+const LAG_MS_MAX: u64 = 60_000;
+
+/// How long a projector that has just started may take to catch up.
+const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(15);
+const RECHECK_INTERVAL: Duration = Duration::from_millis(250);
+const STORAGE_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// The store of the Debian package's broker.
+const PACKAGED_STORE: &str = "/var/lib/nats";
+
+#[derive(Debug, Clone)]
+pub enum Backup {
+    /// This machine lacks the storage's directory, key or credentials.
+    Elsewhere(String),
+    Unusable(String),
+    Fenced(String),
+    Incomplete,
+    Shipped(BackupStatus),
+}
+
+pub async fn check(setup: &Setup, broker: &Broker) -> Result<Vec<Finding>, Failure> {
+    let Some(info) = broker.info() else {
+        return Ok(Vec::new());
+    };
+    let options = setup
+        .broker
+        .required_options(OPERATOR)?
+        .streams(info.streams);
+    let unchecked = |cause: String| {
+        vec![Finding::unknown(format!(
+            "the backup was not checked: {cause}"
+        ))]
+    };
+    let journal = match JetStreamJournal::connect(&options).await {
+        Ok(journal) => journal,
+        Err(error) => return Ok(unchecked(format_error_chain(&error))),
+    };
+    let findings = match journal.binding().await {
+        Err(error) => unchecked(format_error_chain(&error)),
+        Ok(None) => vec![Finding::warning(
+            "the log has no storage, so it has no continuous backup",
+            "pass `--storage` to `cluster init`, `install` or `up`; it requires nats-server 2.15 or newer",
+        )],
+        Ok(Some(binding)) => {
+            let backup = timeout(
+                STORAGE_TIMEOUT,
+                Box::pin(inspect(setup, &journal, &binding)),
+            )
+            .await;
+            let backup =
+                backup.unwrap_or_else(|_| Backup::Unusable("it did not respond".to_owned()));
+            let location = &binding.settings.location;
+            let mut findings = vec![evaluate(location, &backup)];
+            findings.extend(check_disk(setup, location));
+            findings
+        }
+    };
+    journal.close().await;
+    Ok(findings)
+}
+
+async fn inspect(setup: &Setup, journal: &JetStreamJournal, binding: &Binding) -> Backup {
+    let deadline = Instant::now() + CATCH_UP_TIMEOUT;
+    let mut has_failed = false;
+    let error = loop {
+        match journal.backup_status().await {
+            Ok(Some(status)) if status.lag_ms <= LAG_MS_MAX => return Backup::Shipped(status),
+            Ok(status) if Instant::now() >= deadline => {
+                return status.map_or(Backup::Incomplete, Backup::Shipped);
+            }
+            Ok(_) => sleep(RECHECK_INTERVAL).await,
+            // The projector may have deleted a superseded file in between.
+            Err(StorageError::Missing { .. }) if !has_failed => has_failed = true,
+            Err(error) => break error,
+        }
+    };
+    // A fence needs no key, and outlasts the files of the installation that it replaced.
+    if let Ok(Some(fence)) = binding.fence().await {
+        return Backup::Fenced(fence.to_string());
+    }
+    let lacks_secret = matches!(error, StorageError::Storage(storage::Error::Settings(_)));
+    let lacks_directory =
+        matches!(&binding.settings.location, Location::Directory(path) if !path.exists());
+    let is_host = setup.directory.is_some() || Path::new(PACKAGED_STORE).exists();
+    if !is_host && (lacks_secret || lacks_directory) {
+        Backup::Elsewhere(format_error_chain(&error))
+    } else {
+        Backup::Unusable(format_error_chain(&error))
+    }
+}
+
+pub fn evaluate(location: &Location, backup: &Backup) -> Finding {
+    const CHECK_PROJECTOR: &str = "check the projector's log; it needs the archiver's password and write access to the storage";
+    match backup {
+        Backup::Elsewhere(cause) => Finding::unknown(format!(
+            "the storage `{location}` cannot be checked from this machine: {cause}"
+        )),
+        Backup::Unusable(cause) => Finding::problem(
+            format!("the storage `{location}` is unusable: {cause}"),
+            "check its server or disk, its credentials and its key",
+        ),
+        Backup::Fenced(reason) => Finding::problem_without_advice(reason),
+        Backup::Incomplete => Finding::warning(
+            format!("the first backup in `{location}` is not complete"),
+            CHECK_PROJECTOR,
+        ),
+        Backup::Shipped(status) if status.lag_ms > LAG_MS_MAX => Finding::problem(
+            format!(
+                "the backup in `{location}` is {} s behind, and lacks {}",
+                status.lag_ms / 1000,
+                count(status.pending, "event")
+            ),
+            CHECK_PROJECTOR,
+        ),
+        Backup::Shipped(status) => Finding::ok(format!(
+            "the backup in `{location}` is {} s behind the log",
+            status.lag_ms / 1000
+        )),
+    }
+}
+
+fn check_disk(setup: &Setup, location: &Location) -> Option<Finding> {
+    let Location::Directory(storage) = location else {
+        return None;
+    };
+    let store = match &setup.directory {
+        Some(data) => data.join("broker/nats-server.conf"),
+        None => PathBuf::from(PACKAGED_STORE),
+    };
+    if storage.metadata().ok()?.dev() != store.metadata().ok()?.dev() {
+        return None;
+    }
+    let text = "the backup is on the same disk as the broker";
+    let advice = "to survive the loss of that disk, move it with `--storage`";
+    // This is the default of `up`.
+    Some(if setup.directory.is_some() {
+        Finding::ok(format!("{text}: {advice}"))
+    } else {
+        Finding::warning(text, advice)
+    })
+}
