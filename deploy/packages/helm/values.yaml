@@ -88,8 +88,18 @@ route:
   hostnames: []
   parentRefs: []
 
-# Storage for each projector's read model.
+keys:
+  # A secret with `checkpoints.pem` and `storage.key`. By default, the chart generates `<release>-keys` once. Set this if
+  # you render the chart without access to the cluster, as Argo CD does.
+  secret: ""
+
 storage:
+  # The bucket for the archive and the continuous backup: `s3://BUCKET/PREFIX?endpoint=URL&region=NAME`. The network
+  # policy opens the endpoint's port.
+  location: ""
+  # A secret whose entry `credentials` has the bucket's `AWS_…=value` lines.
+  credentialsSecret: ""
+  # The volume of each projector's read model.
   size: 10Gi
   className: ""
 

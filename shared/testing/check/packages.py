@@ -53,6 +53,7 @@ VALUES: dict[str, dict[str, Any]] = {
         "networkPolicy": {"workers": [{"namespaceSelector": {}}]},
         "notices": {"secret": "notices", "consoleUrl": "https://control-plane.example.com"},
         "postgres": {"secret": "postgres", "port": 6432},
+        "storage": {"location": "s3://backups/log?endpoint=https://s3:9000&region=a", "credentialsSecret": "bucket"},
         "mcp": {"enabled": True, "url": "https://control-plane.example.com",
                 "identityProviders": ["https://id.example.com"]},
         "route": {"enabled": True, "hostnames": ["control-plane.example.com"], "parentRefs": [{"name": "public"}]},
@@ -62,15 +63,19 @@ VALUES: dict[str, dict[str, Any]] = {
         "access": {"identityProviders": {"providers": []}},
         "broker": {"enabled": False, "url": "tls://broker:4222"},
         "route": {"enabled": True, "hostnames": ["control-plane.example.com"], "parentRefs": [{"name": "public"}]},
+        "storage": {"location": "s3://backups"},
+        "keys": {"secret": "keys"},
         "preStop": {"sleep": {"seconds": 3}},
         "settings": {"CONTROL_PLANE_LOG": "debug", "CONTROL_PLANE_LIVE_EVENTS": 1e6},
         "networkPolicy": {"callers": [{"namespaceSelector": {}}], "egress": [{"ports": [{"port": 4318}]}]},
     },
+    "without a storage": {"tls": {"plaintext": "allow"}, "access": {"principalsSecret": "principals"}},
 }
 # Values that the chart must reject, to prevent accidental installation.
 REFUSED: dict[str, dict[str, Any]] = {
     "unencrypted tokens": {"access": {"principalsSecret": "principals"}, "broker": {"tlsSecret": "broker"}},
     "unencrypted passwords": {"access": {"principalsSecret": "principals"}, "tls": {"secret": "public"}},
+    "a directory as the storage": VALUES["encrypted"] | {"storage": {"location": "/srv/backup"}},
     "open to nobody": {"tls": {"secret": "public"}, "broker": {"tlsSecret": "broker"}},
 }
 
@@ -78,7 +83,7 @@ ONE_HOST = """
 controlplane broker-config --passwords /etc/control-plane/passwords --store /var/lib/nats |
   install --mode=640 --group=nats /dev/stdin /etc/nats-server.conf
 systemctl enable --now nats-server
-controlplane install --nats-url nats://127.0.0.1:4222 \\
+controlplane install --nats-url nats://127.0.0.1:4222 --storage /var/lib/control-plane-storage \\
   --nats-password-file /etc/control-plane/passwords/installer.password
 controlplane user add ada --workspace demo --role submitter --principals /etc/control-plane/principals.json
 install --mode=640 --group=control-plane /dev/stdin /etc/control-plane/notices/destinations.json <<'END'
@@ -86,6 +91,22 @@ install --mode=640 --group=control-plane /dev/stdin /etc/control-plane/notices/d
 END
 echo MCP_OPTIONS=--url http://127.0.0.1:8081 > /etc/control-plane/mcp.env
 systemctl enable --now control-plane.target
+"""
+CHECKPOINT_KEY = "/etc/control-plane/keys/checkpoints.pem"
+HAS_KEY_AND_BACKUP = """
+grep -q CHECKPOINT_KEY_FILE /proc/$(systemctl show --property=MainPID --value control-plane-projector)/environ
+controlplane doctor --nats-url nats://127.0.0.1:4222 --nats-passwords /etc/control-plane/passwords | tee report
+grep -q 'behind the log' report
+"""
+ONE_HOST_CLUSTER = """
+controlplane cluster init localhost --storage /mnt/backup
+controlplane cluster join cluster/localhost.bundle
+controlplane cluster install
+export CONTROL_PLANE_CONTEXT=cluster/context.json
+controlplane policy default --write policy
+controlplane policy activate policy
+controlplane doctor | tee report
+grep -q 'behind the log' report
 """
 # For each port, a path that returns 200 when the service is healthy.
 ANSWERS = dict.fromkeys(range(8081, 8087), "/readyz") | {8090: "/.well-known/oauth-protected-resource"}
@@ -170,10 +191,15 @@ count = 0
 with helm_python.Chart.load(chart) as loaded:
     for name, values in accepted.items():
         for file in loaded.render(values, name="one", revision=1).values():
-            assert "e+0" not in file, f"a number is rendered with an exponent: {file}"
+            assert "kind: Secret" in file or "e+0" not in file, f"a number is rendered with an exponent: {file}"
             assert "one-broker:" not in file, f"a wildcard certificate cannot cover a broker's name: {file}"
             for document in filter(None, yaml.safe_load_all(file)):
                 count += 1
+                if document["kind"] == "StatefulSet" and document["metadata"]["name"] == "one-projector":
+                    assert "CONTROL_PLANE_CHECKPOINT_KEY_FILE" in str(document), document
+                if document["metadata"]["name"] == "one-storage":
+                    port = 9000 if name == "encrypted" else 443
+                    assert document["spec"]["egress"] == [{"ports": [{"port": port}]}], document
                 # The Gateway API is not part of Kubernetes' own schemas.
                 if document["kind"] != "HTTPRoute":
                     kubernetes_validate.validate(document, version, strict=True)
@@ -247,21 +273,32 @@ def live(host: Host) -> None:
     exposed = [float(number) for number in re.findall(r"Overall exposure level for \S+: ([\d.]+)", rated)]
     if len(exposed) != 8 or max(exposed) > EXPOSURE_MAX:
         raise Failed(f"services have more privileges than they need: {exposed}")
+    do(HAS_KEY_AND_BACKUP)
+    key = do(f"sha256sum {CHECKPOINT_KEY}")
     before = services()
     do("apt-get install --yes --reinstall ./control-plane_*.deb")
     ready()
     after = services()
     if len(after) != 7 or before & after:
         raise Failed(f"an upgrade did not restart every service: {before}, {after}")
+    # A manually configured cluster starts without a key, because each host would generate a different one.
+    do(f"mv {CHECKPOINT_KEY} saved.pem")
+    do("echo CONTROL_PLANE_NATS_URL=nats://127.0.0.1:4222,nats://localhost:4222 > /etc/control-plane/projector.env")
+    do(f"systemctl restart control-plane-projector; test ! -e {CHECKPOINT_KEY}; mv saved.pem {CHECKPOINT_KEY}")
     do("apt-get remove --yes control-plane")
     if services():
         raise Failed("services are still running after removal")
     do("apt-get purge --yes control-plane nats-server")
+    if do(f"sha256sum {CHECKPOINT_KEY}") != key:
+        raise Failed("the checkpoint key has changed")
+    do(f"rm {CHECKPOINT_KEY}; rmdir /etc/control-plane/keys /etc/control-plane")
     left = do("ls -d /etc/control-plane /var/lib/control-plane /etc/nats-server.conf 2>/dev/null || true")
     if left:
         raise Failed(f"the purge left these files behind:\n{left}")
     # The log is evidence.
     do("test -d /var/lib/nats/jetstream")
+    do("rm -r /var/lib/nats/jetstream; apt-get install --yes ./*.deb")
+    do(ONE_HOST_CLUSTER)
 
 
 PARTS: dict[str, Callable[[Path, Path], str]] = {"wheel": wheel, "archive": archive, "chart": chart, "debian": debian}

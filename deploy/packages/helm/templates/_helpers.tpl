@@ -44,6 +44,32 @@ because TLS clients reject a wildcard certificate for a single-label domain.
 {{- end }}
 {{- end }}
 
+{{- define "keys-secret" -}}
+{{ (.Values.keys | default dict).secret | default (printf "%s-keys" (include "name" .)) }}
+{{- end }}
+
+{{/* The broker records the paths of these files, so every pod mounts them at /run/storage. */}}
+{{- define "storage-volume" -}}
+- name: storage
+  projected:
+    defaultMode: 0440
+    sources:
+      - secret:
+          name: {{ include "keys-secret" . }}
+          items:
+            - { key: storage.key, path: key }
+      {{- with .Values.storage.credentialsSecret }}
+      - secret:
+          name: {{ . }}
+      {{- end }}
+{{- end }}
+
+{{- define "storage-port" -}}
+{{- $location := .Values.storage.location | lower | replace "%3a" ":" | replace "%2f" "/" -}}
+{{- $endpoint := regexFind "endpoint=https?://[^/&]+" $location -}}
+{{ regexFind ":[0-9]+$" $endpoint | trimPrefix ":" | default (ternary 80 443 (contains "http://" $endpoint)) }}
+{{- end }}
+
 {{/* Not empty if the cluster supports `preStop.sleep`. */}}
 {{- define "has-sleep-hook" -}}
 {{- if semverCompare ">=1.30.0-0" .Capabilities.KubeVersion.Version }}true{{ end -}}

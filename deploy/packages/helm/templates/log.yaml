@@ -35,22 +35,43 @@ spec:
             {{- if .Values.broker.enabled }}
             - --replicas={{ .Values.broker.servers }}
             {{- end }}
+            {{- with .Values.storage.location }}
+            - {{ printf "--storage=%s" . | quote }}
+            - --storage-key=/run/storage/key
+            - --storage-credentials={{ ternary "off" "/run/storage/credentials" (empty $.Values.storage.credentialsSecret) }}
+          # The bucket may need the proxy or the `AWS_*` variables of the services.
+          {{- with $.Values.settings }}
+          env:
+            {{- range $name, $value := . }}
+            - { name: {{ $name }}, value: {{ include "scalar" $value | quote }} }
+            {{- end }}
+          {{- end }}
+            {{- end }}
           resources:
             requests: { cpu: 50m, memory: 64Mi }
             limits: { memory: 256Mi }
           securityContext: {{ include "container-security" . | nindent 12 }}
           volumeMounts:
             - { name: broker, mountPath: /run/broker, readOnly: true }
+            {{- if $.Values.storage.location }}
+            - { name: storage, mountPath: /run/storage, readOnly: true }
+            {{- end }}
             {{- if .Values.broker.tlsSecret }}
             - { name: broker-ca, mountPath: /run/broker-ca, readOnly: true }
             {{- end }}
       volumes:
+        {{- if $.Values.storage.location }}
+        {{- include "storage-volume" $ | nindent 8 }}
+        {{- end }}
         - name: broker
           secret:
             secretName: {{ .Values.broker.secret }}
             defaultMode: 0440
             items:
               - { key: installer.password, path: installer.password }
+              {{- if .Values.storage.location }}
+              - { key: archiver.password, path: archiver.password }
+              {{- end }}
         {{- if .Values.broker.tlsSecret }}
         - name: broker-ca
           secret:

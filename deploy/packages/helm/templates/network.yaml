@@ -37,6 +37,24 @@ spec:
         - { port: 443 }
     {{- end }}
     {{- with .Values.networkPolicy.egress }}{{ toYaml . | nindent 4 }}{{ end }}
+{{- if .Values.storage.location }}
+---
+# Every service reads the storage. The projector and the installation job also write it.
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: {{ include "name" . }}-storage
+  labels: {{ include "chart-labels" . | nindent 4 }}
+spec:
+  podSelector:
+    matchLabels: {{ include "labels" . | nindent 6 }}
+    matchExpressions:
+      - { key: app.kubernetes.io/component, operator: NotIn, values: [broker, mcp] }
+  policyTypes: [Egress]
+  egress:
+    - ports:
+        - { port: {{ include "storage-port" . }} }
+{{- end }}
 {{- if .Values.notices.secret }}
 ---
 # Only the notifier can reach webhooks and mail servers.

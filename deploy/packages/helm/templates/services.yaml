@@ -13,6 +13,9 @@
 {{- if and (hasKey (.Values.preStop | default dict) "sleep") (not (include "has-sleep-hook" .)) }}
 {{- fail (printf "preStop.sleep needs Kubernetes 1.30, and the cluster runs %s: remove it" .Capabilities.KubeVersion.Version) }}
 {{- end }}
+{{- if and .Values.storage.location (not (hasPrefix "s3://" .Values.storage.location)) }}
+{{- fail "pods share no directory: set storage.location to `s3://BUCKET/PREFIX`" }}
+{{- end }}
 {{- $services := list "intake" "planner" "verifier" "executor" "projector" }}
 {{- if .Values.notices.secret }}
 {{- $services = append $services "notifier" }}
@@ -21,6 +24,7 @@
 {{- $isAsked := has $service $asked }}
 {{- $isEncrypted := and $isAsked (not (empty $.Values.tls.secret)) }}
 {{- $hasPostgres := and (eq $service "projector") ($.Values.postgres | default dict).secret }}
+{{- $signs := and (eq $service "projector") (not (hasKey ($.Values.settings | default dict) "CONTROL_PLANE_CHECKPOINT_KEY_FILE")) }}
 {{- $probe := dict "httpGet" (dict "path" "/readyz" "port" "http" "scheme" (ternary "HTTPS" "HTTP" $isEncrypted)) }}
 {{- $alive := dict "httpGet" (dict "path" "/healthz" "port" "http" "scheme" (ternary "HTTPS" "HTTP" $isEncrypted)) }}
 ---
@@ -97,6 +101,16 @@ spec:
             {{- if eq $service "projector" }}
             - { name: CONTROL_PLANE_ARCHIVER_PASSWORD_FILE, value: /run/broker/archiver.password }
             {{- end }}
+            {{- if $signs }}
+            - { name: CONTROL_PLANE_CHECKPOINT_KEY_FILE, value: /run/checkpoints/checkpoints.pem }
+            {{- end }}
+            {{- if $.Values.storage.location }}
+            # After a restore, the broker records the paths on the operator's machine.
+            - { name: CONTROL_PLANE_STORAGE_KEY_FILE, value: /run/storage/key }
+            {{- if $.Values.storage.credentialsSecret }}
+            - { name: CONTROL_PLANE_STORAGE_CREDENTIALS_FILE, value: /run/storage/credentials }
+            {{- end }}
+            {{- end }}
             {{- if $hasPostgres }}
             - { name: CONTROL_PLANE_POSTGRES_URL_FILE, value: /run/postgres/url }
             {{- end }}
@@ -123,6 +137,12 @@ spec:
           securityContext: {{ include "container-security" $ | nindent 12 }}
           volumeMounts:
             - { name: broker, mountPath: /run/broker, readOnly: true }
+            {{- if $.Values.storage.location }}
+            - { name: storage, mountPath: /run/storage, readOnly: true }
+            {{- end }}
+            {{- if $signs }}
+            - { name: checkpoints, mountPath: /run/checkpoints, readOnly: true }
+            {{- end }}
             {{- if $.Values.broker.tlsSecret }}
             - { name: broker-ca, mountPath: /run/broker-ca, readOnly: true }
             {{- end }}
@@ -151,6 +171,17 @@ spec:
             - { name: notices, mountPath: /run/notices, readOnly: true }
             {{- end }}
       volumes:
+        {{- if $.Values.storage.location }}
+        {{- include "storage-volume" $ | nindent 8 }}
+        {{- end }}
+        {{- if $signs }}
+        - name: checkpoints
+          secret:
+            secretName: {{ include "keys-secret" $ }}
+            defaultMode: 0440
+            items:
+              - { key: checkpoints.pem, path: checkpoints.pem }
+        {{- end }}
         # Each service receives only its own password and cannot read the others.
         - name: broker
           secret:
