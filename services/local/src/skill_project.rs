@@ -72,6 +72,7 @@ pub struct Project {
     language: Language,
     /// Two workers must not share the file of call outcomes.
     _lock: fs::File,
+    withholds_aws: bool,
 }
 
 impl Project {
@@ -89,6 +90,7 @@ impl Project {
             root,
             language,
             _lock: lock,
+            withholds_aws: false,
         })
     }
 
@@ -148,6 +150,13 @@ impl Project {
         fs::write(installed, wanted).context("cannot record that the dependencies are installed")
     }
 
+    pub(crate) fn without_aws_credentials(self) -> Self {
+        Self {
+            withholds_aws: true,
+            ..self
+        }
+    }
+
     fn python(&self) -> PathBuf {
         self.root.join(".venv/bin/python")
     }
@@ -170,6 +179,9 @@ impl Project {
             .args(arguments)
             .current_dir(&self.root)
             .kill_on_drop(true);
+        if self.withholds_aws {
+            remove_aws_credentials(&mut command);
+        }
         die_with_parent(&mut command);
         command
     }
@@ -248,4 +260,20 @@ pub fn is_described_by(
 ) -> Result<bool, Failure> {
     let code = source_digest(directory, Language::of(directory)?)?;
     Ok(manifest.artifact.digest == format!("sha256:{code}"))
+}
+
+/// Removes the variables that contain AWS credentials, or with which a process can obtain them.
+pub(crate) fn remove_aws_credentials(command: &mut Command) {
+    for name in [
+        "AWS_ACCESS_KEY_ID",
+        "AWS_SECRET_ACCESS_KEY",
+        "AWS_SESSION_TOKEN",
+        "AWS_WEB_IDENTITY_TOKEN_FILE",
+        "AWS_CONTAINER_CREDENTIALS_RELATIVE_URI",
+        "AWS_CONTAINER_CREDENTIALS_FULL_URI",
+        "AWS_CONTAINER_AUTHORIZATION_TOKEN",
+        "AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE",
+    ] {
+        command.env_remove(name);
+    }
 }

@@ -8,6 +8,7 @@
 //! * [`addresses`]: keeps addresses stable across restarts
 //! * [`broker`]: finds and runs nats-server; [`broker_launch`]: its configuration; [`staging`]: reduces its fsyncs
 //! * [`store_key`]: the key of the broker's store; `encryption`: changes it
+//! * [`storage`]: the archive and the continuous backup; [`saved_settings`]: the settings in it
 //! * [`erasure`]: erases data in the store; `store_copy`: replaces the store
 //! * [`maintenance`]: erasure runs; `erasure_schedule`: their schedule
 //! * [`child`]: process supervision; [`readiness`]: readiness checks; [`services`]: starts the services
@@ -37,10 +38,12 @@ pub mod maintenance;
 pub mod oauth;
 pub mod project;
 pub mod readiness;
+pub mod saved_settings;
 mod servers;
 pub mod services;
 pub mod setup;
 pub mod staging;
+pub mod storage;
 mod store_copy;
 pub mod store_key;
 mod tenant_updates;
@@ -58,7 +61,8 @@ use client::{
     failure::Failure,
     secrets::{random_secret, write_private},
 };
-use contracts::{event::Service, ids::WorkspaceId, registry::Role};
+use contracts::{event::Service, hold::HoldScope, ids::WorkspaceId, registry::Role};
+use domain::catalogue::Catalogue;
 use edge::{http::tls::Tls, session::codes::Codes};
 use journal::{
     jetstream::{ConnectOptions, InstallOptions},
@@ -100,6 +104,8 @@ pub struct LocalControlPlane {
     bridges: Vec<bridges::RunningBridge>,
     connections: Endpoint,
     notifier: Notifier,
+    /// Whether the `AWS_*` variables are the storage's credentials, which tools must not inherit.
+    withholds_aws: bool,
 }
 
 /// Where the notifier's destinations come from.
@@ -215,12 +221,36 @@ pub async fn start_on(
     })
 }
 
+async fn install_log(
+    setup: &LocalSetup<'_>,
+    broker: &Broker,
+    inboxes: BTreeSet<WorkspaceId>,
+) -> Result<(), Failure> {
+    let settings = &setup.settings;
+    let streams = settings.stream_count()?;
+    let installer = options(&broker.url, INSTALLER, streams, broker.passwords.as_ref())?
+        .tls(setup.nats_tls.options()?);
+    // On an external broker, leave the republish setting unchanged unless `--republish` is passed.
+    let own = broker.is_managed.then_some(settings.republish);
+    let install_options = InstallOptions {
+        replicas: broker.replicas,
+        republish: own.or_else(|| setup.args.republish.map(Switch::is_on)),
+        inboxes,
+        ..InstallOptions::new(streams)
+    };
+    let log = ops::install::install(&installer, install_options).await?;
+    note_log(setup.screen, &describe_changes(&log), settings.republish);
+    Ok(())
+}
+
 async fn start_services(
     setup: LocalSetup<'_>,
     broker: Broker,
     inboxes: BTreeSet<WorkspaceId>,
     children: &mut Children,
 ) -> Result<LocalControlPlane, Failure> {
+    install_log(&setup, &broker, inboxes).await?;
+    let storage = storage::start(&setup, &broker, children).await?;
     let has_principal_users = broker.has_principal_users(&setup.principals);
     let LocalSetup {
         directory,
@@ -236,25 +266,11 @@ async fn start_services(
     let Broker {
         url: nats_url,
         passwords,
-        replicas,
-        is_managed,
         staging,
-        live_config: _,
+        ..
     } = broker;
     let streams = settings.stream_count()?;
     let tls = nats_tls.options()?;
-    let installer = options(&nats_url, INSTALLER, streams, passwords.as_ref())?.tls(tls.clone());
-    // On an external broker, leave the republish setting unchanged unless `--republish` is passed.
-    let own = is_managed.then_some(settings.republish);
-    let republish = own.or_else(|| args.republish.map(Switch::is_on));
-    let install_options = InstallOptions {
-        replicas,
-        republish,
-        inboxes,
-        ..InstallOptions::new(streams)
-    };
-    let log = ops::install::install(&installer, install_options).await?;
-    note_log(screen, &describe_changes(&log), settings.republish);
     if let Some(staging) = staging {
         staging.keep_in_memory(children);
     }
@@ -308,7 +324,9 @@ async fn start_services(
     };
     let bridges = bridges::start(&settings.bridges, directory, &context, children).await?;
     let reader = options(&context.nats_url, OPERATOR, streams, passwords.as_ref())?.tls(tls);
-    bootstrap::policy(directory, &context, &reader, &args.trust, screen).await?;
+    let catalogue = ops::log::catalogue(&reader).await?;
+    bootstrap::policy(directory, &context, &catalogue, &args.trust, screen).await?;
+    note_restore_holds(screen, &catalogue);
     let approver = context.identities.get(Role::Approver.as_str());
     Ok(LocalControlPlane {
         sign_in: approver.map(|it| gateway::sign_in_link(&codes, &context.url, &it.token)),
@@ -319,6 +337,7 @@ async fn start_services(
         bridges,
         connections,
         notifier,
+        withholds_aws: storage.as_ref().is_some_and(storage::uses_environment),
         metrics: addresses.all.into_iter().map(metrics_url).collect(),
     })
 }
@@ -374,6 +393,24 @@ fn note_ready(screen: Screen, has_notifier: bool) {
     if has_notifier {
         let text = "the notifier is ready; configure notification rules with `notice set`";
         screen.note("notices", text);
+    }
+}
+
+fn note_restore_holds(screen: Screen, catalogue: &Catalogue) {
+    let is_held = |workspace: &&WorkspaceId| {
+        catalogue
+            .holds(workspace)
+            .any(|it| it.scope == HoldScope::Restore)
+    };
+    let held = catalogue.workspaces().keys().filter(is_held);
+    let names: Vec<_> = held.map(WorkspaceId::as_str).collect();
+    if !names.is_empty() {
+        let text = format!(
+            "since the restore, nothing is sent to any tool in `{}`: review the unfinished work with \
+             `controlplane hold lift --restore`",
+            names.join("`, `")
+        );
+        screen.note("warning", &text);
     }
 }
 

@@ -217,7 +217,7 @@ async fn erase_in_directory(args: &Args, screen: Screen) -> Result<Outcome, Fail
         )))
         .await;
     if let Err(Failure::Interrupted) = erased {
-        screen.note("store", "nothing was erased: repeat the command");
+        screen.note("store", "the erasure is incomplete: repeat the command");
     }
     erased
 }
@@ -349,7 +349,7 @@ impl Summary<'_> {
         }
         lines.extend(self.list.iter().map(|it| {
             format!(
-                "earlier backups still contain erased data: keep a copy of `{}` with them",
+                "earlier full backups still contain erased data: keep a copy of `{}` with them",
                 it.display()
             )
         }));

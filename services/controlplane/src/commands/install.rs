@@ -10,13 +10,18 @@ use anyhow::Context as _;
 use auth::principals::Document;
 use client::{context::NatsTls, failure::Failure};
 use contracts::ids::WorkspaceId;
+use edge::config::archive;
 use journal::{
     broker::{ServerConfig, ServerTls},
     jetstream::{ConnectOptions, InstallOptions, InstallReport},
     layout::StreamCount,
 };
 use ops::{
-    install::{DurabilityLevel, Switch, describe_changes, install, parse_stream_count},
+    install::{
+        Attachment, DurabilityLevel, Switch, attach_storage, describe_changes, install,
+        parse_stream_count,
+    },
+    storage::{StorageArgs, describe},
     users::{EventScope, INSTALLER, Passwords, UserInputs, callers, principal_users, users},
 };
 use serde_json::json;
@@ -55,18 +60,50 @@ pub struct Args {
     /// Principals file that intake reads; each workspace in it gets an inbox for intents published over NATS
     #[arg(long, value_name = "FILE")]
     principals: Option<PathBuf>,
+    #[command(flatten)]
+    storage: StorageArgs,
+    /// The archiver's password, for `--storage` [default: beside the installer's]
+    #[arg(long, value_name = "FILE")]
+    archiver_password_file: Option<PathBuf>,
 }
 
-pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
-    let mut options = ConnectOptions::new(&args.nats_url, &args.nats_user)
-        .streams(args.streams)
-        .tls(args.nats_tls.options()?);
-    if let Some(file) = &args.nats_password_file {
+impl Args {
+    fn options(&self, user: &str, password_file: Option<&Path>) -> Result<ConnectOptions, Failure> {
+        let options = ConnectOptions::new(&self.nats_url, user)
+            .streams(self.streams)
+            .tls(self.nats_tls.options()?);
+        let Some(file) = password_file else {
+            return Ok(options);
+        };
         let password = fs::read_to_string(file).map_err(|error| {
             Failure::Usage(format!("cannot read `{}`: {error}", file.display()))
         })?;
-        options = options.credentials(&args.nats_user, password.trim_end());
+        Ok(options.credentials(user, password.trim_end()))
     }
+
+    fn archiver_options(&self) -> Result<ConnectOptions, Failure> {
+        let name = ops::users::password_file(archive::USER);
+        let beside = self
+            .nats_password_file
+            .as_ref()
+            .map(|it| it.with_file_name(name));
+        let file = self.archiver_password_file.clone().or(beside);
+        self.options(archive::USER, file.as_deref())
+            .map_err(|failure| {
+                Failure::Usage(format!(
+                    "{failure}\nspecify the archiver's password with `--archiver-password-file`"
+                ))
+            })
+    }
+}
+
+pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
+    let options = args.options(&args.nats_user, args.nats_password_file.as_deref())?;
+    let archiver = args
+        .storage
+        .is_specified()
+        .then(|| args.archiver_options())
+        .transpose()?;
     let install_options = InstallOptions {
         replicas: args.replicas,
         republish: args.republish.map(Switch::is_on),
@@ -74,11 +111,26 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
         ..InstallOptions::new(args.streams)
     };
     let installed = install(&options, install_options).await?;
-    print_summary(global.screen(), &args, &installed);
+    let storage = match archiver {
+        Some(archiver) => Some(attach_storage(&options, &archiver, &args.storage).await?),
+        None => None,
+    };
+    print_summary(global.screen(), &args, &installed, storage.as_ref());
+    for warning in storage.iter().flat_map(|it| &it.warnings) {
+        global
+            .screen()
+            .with_notes_to_stderr()
+            .note("warning", warning);
+    }
     Ok(())
 }
 
-fn print_summary(screen: Screen, args: &Args, installed: &InstallReport) {
+fn print_summary(
+    screen: Screen,
+    args: &Args,
+    installed: &InstallReport,
+    storage: Option<&Attachment>,
+) {
     let report = json!({
         "made": installed.created,
         "changed": installed.changed,
@@ -86,6 +138,7 @@ fn print_summary(screen: Screen, args: &Args, installed: &InstallReport) {
         "streams": args.streams.get(),
         "replicas": installed.replicas,
         "durability": args.durability,
+        "storage": storage.map(|it| &it.settings),
     });
     screen.print_result(&report, || {
         let changes = describe_changes(installed);
@@ -97,7 +150,8 @@ fn print_summary(screen: Screen, args: &Args, installed: &InstallReport) {
                  environment"
             }
         };
-        format!("{changes}\n{durability}")
+        let storage = storage.map(|it| format!("\nstorage {}", describe(&it.settings)));
+        format!("{changes}\n{durability}{}", storage.unwrap_or_default())
     });
 }
 

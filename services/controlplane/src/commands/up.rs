@@ -15,6 +15,7 @@ use local::up::{
     identities::{AGENT_HOST, DESKTOP_AGENT, MCP_CLIENT},
     project::{Reloader, Startup},
     shut_down, start,
+    storage::until_fenced,
 };
 use project::{
     clients::{Draft, configuration::Configuration},
@@ -50,6 +51,7 @@ pub async fn run(mut args: Args, global: &GlobalArgs) -> Result<(), Failure> {
             .await?;
         let mut reloader = Reloader::new(&startup, &directory, &plane, &children)?;
         let mut connections = Connections::new(&directory, &plane, &children)?;
+        let reader = ops::log::reader_options(&plane.context)?;
         let serving = async {
             let plan = Box::pin(reloader.start(startup)).await;
             for warning in reloader
@@ -80,6 +82,7 @@ pub async fn run(mut args: Args, global: &GlobalArgs) -> Result<(), Failure> {
         let result = tokio::select! {
             () = stop.wait() => Ok(()),
             failure = Box::pin(serving) => Err(failure),
+            fenced = Box::pin(until_fenced(&reader, &children)) => Err(fenced),
             never = Box::pin(connections.run()) => match never {},
         };
         tokio::join!(reloader.stop(), connections.stop());

@@ -8,6 +8,8 @@ mod requests;
 pub mod residue;
 #[path = "erasure/retention.rs"]
 mod retention;
+#[path = "erasure/storage.rs"]
+pub mod storage;
 #[path = "erasure/tampering.rs"]
 mod tampering;
 

@@ -29,7 +29,9 @@ async fn a_saved_checkpoint_detects_a_replaced_log() {
     // Replace the log with a longer one in the same directory.
     let before = fs::read_to_string(&kept).unwrap();
     world.kill9().await;
-    fs::remove_dir_all(world.path("broker")).unwrap();
+    for name in ["broker", "storage"] {
+        fs::remove_dir_all(world.path(name)).unwrap();
+    }
     for end in ["", "-shm", "-wal"] {
         let _ = fs::remove_file(world.path(&format!("read-model.sqlite{end}")));
     }

@@ -92,9 +92,33 @@ async fn up_runs_on_a_broker_configured_with_broker_config() {
     let server = start_broker(config).await;
     let url = server.url();
     let world = World::up_with(&["--nats-url", &url, "--nats-passwords", passwords]).await;
+    let password = format!("{passwords}/installer.password");
+    let install = |storage: &str| {
+        type_in(&[
+            "install",
+            "--nats-url",
+            &url,
+            "--nats-password-file",
+            &password,
+            "--storage",
+            storage,
+        ])
+    };
+    let (first, second) = (world.scratch("first"), world.scratch("second"));
+    install(&first).exits(0).stderr_has("all hosts must share");
+    install(&first).exits(0);
     world.run_hello();
+    eventually(|| {
+        Path::new(&first)
+            .join("generations/1/active")
+            .exists()
+            .then_some(())
+    })
+    .await;
+    install(&second).exits(1).stderr_has("stop all services");
     world.process().term();
     assert!(world.process().wait(STOP_WITHIN).await.success());
+    install(&second).exits(0).stderr_has("keeps its copy");
     assert_eq!(world.processes(), []);
     assert!(
         server.process().is_running(),

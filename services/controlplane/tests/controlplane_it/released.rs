@@ -3,14 +3,21 @@
 use std::{path::Path, process::Command};
 
 use tempfile::TempDir;
+use testkit::process::Process;
 
 use crate::{
+    agent::eventually,
     backups::{backup, restore},
     cli::edit_json,
-    erasure::{erase, now, residue::contains, stop_when_idle},
+    erasure::{
+        erase, now,
+        residue::contains,
+        stop_when_idle,
+        storage::{archive_in_broker, until_backed_up},
+    },
     remote_users::add,
     store_encryption::write_key,
-    world::{World, directory},
+    world::{World, command, data_in, directory, processes_of},
 };
 
 const RELEASED: &str = "../../shared/runtime/replay/tests/replay/released";
@@ -28,6 +35,26 @@ fn unpack(release: &str, what: &str) -> TempDir {
     directory
 }
 
+/// Starts a release's data after a crash in the migration of its archive. The logs are too short to have one of their own.
+async fn migrate(release: &str) -> World {
+    let directory = unpack(release, "data");
+    let root = directory.path();
+    archive_in_broker(&data_in(root), 8).await;
+    let reached = root.join("reached");
+    let mut up = command(&["up", "--listen", "0", "--erase-at", "off", "--data"]);
+    up.arg(data_in(root))
+        .env("CONTROL_PLANE_FAILPOINT", "archive-migrating")
+        .env("CONTROL_PLANE_FAILPOINT_STOPS", "1")
+        .env("CONTROL_PLANE_FAILPOINT_FILE", &reached);
+    let up = Process::spawn("up", up, &root.join("killed.log"));
+    eventually(|| reached.exists().then_some(())).await;
+    up.kill9().await;
+    eventually(|| processes_of(root).is_empty().then_some(())).await;
+    let world = World::up_in(directory).await;
+    until_backed_up(&world).await;
+    world
+}
+
 async fn restores_and_replays(release: &str, executions: u64, key: &str) {
     let directory = unpack(release, "backup");
     let root = directory.path();
@@ -36,7 +63,7 @@ async fn restores_and_replays(release: &str, executions: u64, key: &str) {
 }
 
 async fn opens_and_replays(release: &str, executions: u64, key: &str, subject: &str) {
-    let mut world = World::up_in(unpack(release, "data")).await;
+    let mut world = migrate(release).await;
     check(&world, release, executions, key);
     world.stop().await;
     world
@@ -60,7 +87,7 @@ async fn opens_and_replays(release: &str, executions: u64, key: &str, subject: &
         world.watch(id);
     }
     stop_when_idle(&world).await;
-    assert!(contains(&world.path("broker"), subject));
+    assert!(contains(&world.path("storage"), subject));
     erase(&world, &["--containing", subject, "--include-unresolved"]).exits(0);
     assert!(!contains(&world.data(), subject));
     let answer = erase(
@@ -110,7 +137,7 @@ async fn a_backup_of_rules_2_restores_and_replays() {
 
 #[tokio::test]
 async fn data_of_rules_3_opens_and_replays() {
-    let world = World::up_in(unpack("d17b895", "data")).await;
+    let world = migrate("d17b895").await;
     check(&world, "d17b895", 23, KEY_OF_RULES_3);
 }
 

@@ -27,7 +27,7 @@ use crate::{
 const SUBMIT: [&str; 6] = ["intent", "submit", "Hello", "--draft", HELLO, "--watch"];
 
 /// Polls a state that has no notification.
-async fn until(what: &str, condition: impl AsyncFn() -> bool) {
+pub async fn until(what: &str, condition: impl AsyncFn() -> bool) {
     let polling = async {
         while !condition().await {
             tokio::time::sleep(Duration::from_millis(50)).await;

@@ -6,6 +6,7 @@ use testkit::{nats::server_binary, process::Process};
 
 use crate::{
     cli::{HELLO, read_json, run},
+    erasure::residue,
     installing::{broker_config, start_broker},
     remote_users::add,
     world::{Answer, World, command, data_in, directory, type_in},
@@ -27,7 +28,7 @@ pub fn contains(path: &Path, text: &str) -> bool {
     }
 }
 
-fn up(world: &World, options: &[&str]) -> std::process::Command {
+pub fn up(world: &World, options: &[&str]) -> std::process::Command {
     command(
         &[
             &[
@@ -43,7 +44,7 @@ fn up(world: &World, options: &[&str]) -> std::process::Command {
     )
 }
 
-fn try_up(world: &World, options: &[&str]) -> Answer {
+pub fn try_up(world: &World, options: &[&str]) -> Answer {
     run(&mut up(world, options))
 }
 
@@ -66,6 +67,7 @@ async fn work_survives_encryption_rotation_and_decryption() {
             .exits(0);
         world.kill9().await;
         assert!(!contains(&world.path("broker"), MARKER));
+        assert!(!residue::contains(&world.path("storage"), MARKER));
         assert!(!contains(&world.data(), &digit.repeat(64)));
         assert_eq!(read_json(world.path("settings.json"))["format"], 2);
     }
@@ -77,6 +79,7 @@ async fn work_survives_encryption_rotation_and_decryption() {
     world.replays_without_differences();
     world.stop().await;
     assert!(contains(&world.path("broker"), MARKER));
+    assert!(residue::contains(&world.path("storage"), MARKER));
     assert_eq!(read_json(world.path("settings.json"))["format"], 1);
 }
 

@@ -9,7 +9,10 @@ use client::{
 use contracts::ids::WorkspaceId;
 use edge::config::names;
 use journal::layout::StreamCount;
-use ops::install::{DurabilityLevel, Switch, parse_stream_count};
+use ops::{
+    install::{DurabilityLevel, Switch, parse_stream_count},
+    storage::StorageArgs,
+};
 
 use crate::listener::{TlsArgs, parse_listen_address};
 
@@ -52,10 +55,12 @@ pub struct Args {
     /// Which kind of failure an acknowledged event must survive [default: process]
     #[arg(long, value_enum)]
     pub durability: Option<DurabilityLevel>,
-    /// Encrypt the broker's store with the key in this file, or decrypt it with `off`; a different key re-encrypts the
-    /// store [default: the previous key, if any]
+    /// Encrypt the broker's store and the storage with this key, or decrypt them with `off`
+    /// [default: the previous key, if any]
     #[arg(long, value_name = "FILE", conflicts_with = "nats_url")]
     pub store_key: Option<FileOrOff>,
+    #[command(flatten)]
+    pub storage: StorageArgs,
     /// When to erase requested and expired data, which pauses the services: a cron expression in UTC, or `off`; saved
     /// for later starts [default: daily at 03:00]
     #[arg(long, value_name = "CRON", conflicts_with = "nats_url", value_parser = super::erasure_schedule::validate)]

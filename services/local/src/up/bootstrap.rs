@@ -8,12 +8,8 @@ use client::{
     failure::Failure,
 };
 use contracts::bundle::Bundle;
-use domain::policy::NO_POLICY;
-use journal::jetstream::ConnectOptions;
-use ops::{
-    keys::{generate_key, trusted_publisher},
-    log::catalogue,
-};
+use domain::{catalogue::Catalogue, policy::NO_POLICY};
+use ops::keys::{generate_key, trusted_publisher};
 use terminal::screen::Screen;
 
 use super::directory::Directory;
@@ -26,11 +22,10 @@ pub const PUBLISHER: &str = "development";
 pub async fn policy(
     directory: &Directory,
     context: &Context,
-    reader: &ConnectOptions,
+    catalogue: &Catalogue,
     trust: &[String],
     screen: Screen,
 ) -> Result<(), Failure> {
-    let catalogue = catalogue(reader).await?;
     let active = catalogue
         .active_policy(&context.workspace)
         .map(|it| it.bundle.as_ref().clone());

@@ -24,6 +24,7 @@ use super::{
     addresses::{self, Component},
     broker_launch::{command, config, store_limit},
     child::{ChildSpec, Children, Reloader, die_with_parent},
+    directory::STORE,
     encryption,
     readiness::{ReadinessCheck, broker_address},
     setup::LocalSetup,
@@ -128,7 +129,7 @@ pub async fn start(setup: &LocalSetup<'_>, children: &mut Children) -> Result<Br
         setup.screen.note("nats-server", &text);
     }
     let config_file = directory.broker().join("nats-server.conf");
-    let store = directory.broker().join("data");
+    let store = directory.root().join(STORE);
     migrate_streams(&store)?;
     let staging = Staging::locate(&store, &directory.run(), settings.stream_count()?);
     let key = encryption::prepare(setup, &binary, &store, children).await?;

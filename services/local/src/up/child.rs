@@ -131,6 +131,7 @@ pub struct Children {
     /// In-process tasks. They stop before the children that they depend on.
     tasks: Vec<JoinHandle<()>>,
     stop_tasks: CancellationToken,
+    service_exits: Arc<Notify>,
     /// Closed while the services are suspended.
     pub(super) gate: Gate,
 }
@@ -144,6 +145,7 @@ impl Children {
             brokers: Vec::new(),
             others: Vec::new(),
             tasks: Vec::new(),
+            service_exits: Arc::default(),
             gate: Gate::default(),
             stop_tasks: CancellationToken::new(),
         }
@@ -189,6 +191,11 @@ impl Children {
         &self.others
     }
 
+    /// Waits until a service has exited unexpectedly since the previous call.
+    pub(super) async fn next_service_exit(&self) {
+        self.service_exits.notified().await;
+    }
+
     /// Enables automatic restarts. Fails if a child has already exited.
     pub fn enable_restarts(&self) -> Result<(), Failure> {
         self.startup_complete.cancel();
@@ -229,6 +236,7 @@ impl Children {
             stop: stop.clone(),
             force_stop: self.force_stop.clone(),
             startup_complete: self.startup_complete.clone(),
+            service_exits: Arc::clone(&self.service_exits),
             state_sender: sender,
             reload_requests: Arc::clone(&reload_requests),
         };

@@ -27,10 +27,15 @@ const EXAMPLE: &str = r#"{
 }
 "#;
 
+/// The broker's store.
+pub(super) const STORE: &str = "broker/data";
+
 const LOCK: &str = "lock";
-const PROJECT: &str = "project";
+pub(super) const CONNECTIONS: &str = "connections";
+pub(super) const PROJECT: &str = "project";
 const SECRETS: &str = "secrets";
 const SETTINGS: &str = "settings.json";
+pub(super) const STORAGE: &str = "storage";
 
 /// The directory format version. Increment it for any change that older releases would misread. Only a directory
 /// with an encrypted store has format 2, because an older release would delete that store.
@@ -191,6 +196,11 @@ impl Directory {
         self.root.join("broker")
     }
 
+    /// Returns the default location of the archive and the continuous backup.
+    pub fn storage(&self) -> PathBuf {
+        self.root.join(STORAGE)
+    }
+
     /// Returns the directory where children write their addresses.
     pub fn run(&self) -> PathBuf {
         self.root.join("run")
@@ -234,7 +244,7 @@ impl Directory {
 
     /// Returns the directory of the tools that were connected in the console, and of their credentials.
     pub(super) fn connections(&self) -> PathBuf {
-        self.root.join("connections")
+        self.root.join(CONNECTIONS)
     }
 
     pub fn example(&self) -> PathBuf {
@@ -345,6 +355,10 @@ impl Settings {
             write_private_json(&file, &settings).context("cannot write the settings")?;
         }
         Ok(settings)
+    }
+
+    pub(super) fn read(data: &Path) -> anyhow::Result<Self> {
+        read_json(&data.join(SETTINGS))?.context("cannot read the settings")
     }
 
     /// Returns the bridge files that `up` serves for the data directory `data`.

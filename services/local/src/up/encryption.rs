@@ -9,7 +9,7 @@ use super::{
     directory::read_json,
     setup::LocalSetup,
     store_copy::{self, Store, StoreCopy},
-    store_key::{KeyRecord, RECORD, StoreKey},
+    store_key::{KeyRecord, RECORD, StoreKey, require_outside},
 };
 
 /// Converts the store to the requested key if necessary, and returns the key that opens it.
@@ -38,14 +38,7 @@ pub(super) async fn prepare(
         None => current()?,
     };
     if let Some(key) = &wanted {
-        if key
-            .record
-            .file
-            .canonicalize()
-            .is_ok_and(|it| it.starts_with(setup.directory.root()))
-        {
-            return Err(Failure::Usage("the store key is inside the data directory, where it protects nothing: move it elsewhere".to_owned()));
-        }
+        require_outside(setup.directory, "store key", &key.record.file)?;
         setup.settings.save_format(setup.directory, true)?;
     }
     if store.exists()
@@ -64,7 +57,7 @@ pub(super) async fn prepare(
             setup.screen.note(
                 "store",
                 &format!(
-                    "the previous key in {} is no longer needed",
+                    "keep the previous key in {} until the control plane is up",
                     old.file.display()
                 ),
             );
@@ -76,7 +69,7 @@ pub(super) async fn prepare(
         setup.screen.note(
             "store",
             &format!(
-                "encrypted with the key in {file}; the read model and backups are not encrypted"
+                "encrypted with the key in {file}; the read model and full backups are not encrypted"
             ),
         );
     } else if recorded.is_some() {

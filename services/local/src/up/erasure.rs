@@ -7,9 +7,10 @@ use erasure::{outcome::Outcome, selection::Selection, signed::Erasure};
 use super::{
     broker,
     child::Children,
-    directory::Directory,
+    directory::{Directory, STORE},
     encryption,
     setup::LocalSetup,
+    storage,
     store_copy::{self, Store, StoreCopy},
 };
 
@@ -21,7 +22,7 @@ pub async fn erase(
     children: &Children,
 ) -> Result<Outcome, Failure> {
     let binary = broker::find(setup.args.nats_server.as_deref(), setup.screen).await?;
-    let store = setup.directory.broker().join("data");
+    let store = setup.directory.root().join(STORE);
     broker::migrate_streams(&store)?;
     let key = encryption::prepare(setup, &binary, &store, children).await?;
     if !store.exists() {
@@ -52,9 +53,23 @@ pub(super) async fn erase_store(
         from: store,
         to: store.key.clone(),
     };
-    children.screen().note("log", "reading all events");
+    let screen = children.screen();
     let mut server = children.new_group();
-    let plan = async { ops::erasure::plan(&copy.open(&mut server).await?, selection).await }.await;
+    let plan = Box::pin(async {
+        let broker = copy.open(&mut server).await?;
+        storage::erasure::prepare(directory, &broker, screen).await?;
+        screen.note("log", "reading all events");
+        let plan = ops::erasure::plan(&broker, selection).await?;
+        // An earlier erasure may have been interrupted after its commit.
+        if signer.is_some()
+            && plan.changes_nothing()
+            && let Some(generation) = storage::erasure::ship(&broker).await?
+        {
+            storage::erasure::delete_earlier(&generation, screen).await?;
+        }
+        Ok::<_, Failure>(plan)
+    })
+    .await;
     server.stop().await;
     store_copy::recover(&store.path)?;
     let plan = plan?;
@@ -69,9 +84,7 @@ pub(super) async fn erase_store(
         if changes_nothing {
             ops::erasure::write_list(&erasure.list, directory.root())?;
         } else {
-            children
-                .screen()
-                .note("store", "copying all streams without the erased content");
+            screen.note("store", "copying all streams without the erased content");
             Box::pin(copy.replace(Some(&erasure), children)).await?;
         }
     }

@@ -27,6 +27,7 @@ use super::{
     erasure::erase_store,
     erasure_schedule,
     setup::LocalSetup,
+    storage,
     store_copy::{self, Store},
 };
 
@@ -101,7 +102,12 @@ impl Maintenance {
             return Ok(Some(Outcome::default()));
         }
         let plan = ops::erasure::plan(&broker, &Selection::due()).await?;
-        Ok(plan.changes_nothing().then_some(plan.outcome))
+        if plan.changes_nothing() {
+            return Ok(Some(plan.outcome));
+        }
+        // If the storage is unavailable, the run fails here, before anything is paused.
+        storage::erasure::ship(&broker).await?;
+        Ok(None)
     }
 
     async fn erase(&self, directory: &Directory, children: &Children) -> Result<(), Failure> {

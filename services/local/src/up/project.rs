@@ -164,7 +164,7 @@ impl<'a> Reloader<'a> {
             admin: api(Role::Admin)?,
             submitter: api(Role::Submitter)?,
             confirmations: Confirmations::new(api(Role::Submitter)?, api(Role::Approver)?, screen),
-            servers: Servers::of_project(directory, children.new_group(), plane.bridges.clone()),
+            servers: Servers::of_project(directory, children.new_group(), plane),
             connections: plane.connections.clone(),
             watch: startup.watch.clone(),
             notifier: plane.notifier,

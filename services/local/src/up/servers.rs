@@ -17,6 +17,7 @@ use tokio::{
 use crate::{
     skill_project,
     up::{
+        LocalControlPlane,
         bridges::{self, RunningBridge},
         child::{ChildSpec, Children, current_executable},
         directory::{Directory, make_private, read_json},
@@ -44,16 +45,18 @@ pub struct Servers<'a> {
     running: BTreeMap<SkillKey, Children>,
     /// Those of `--bridge`. The project takes over their skills if it has the same names.
     others: Vec<RunningBridge>,
+    withholds_aws: bool,
 }
 
 impl<'a> Servers<'a> {
     pub fn of_project(
         directory: &'a Directory,
         parent: Children,
-        others: Vec<RunningBridge>,
+        plane: &LocalControlPlane,
     ) -> Self {
         Self {
-            others,
+            others: plane.bridges.clone(),
+            withholds_aws: plane.withholds_aws,
             ..Self::load(directory, directory.project_servers(), "tool", parent)
         }
     }
@@ -76,6 +79,7 @@ impl<'a> Servers<'a> {
             saved: saved.unwrap_or_default(),
             running: BTreeMap::new(),
             others: Vec::new(),
+            withholds_aws: false,
         }
     }
 
@@ -166,6 +170,8 @@ impl<'a> Servers<'a> {
                 skill_project::READY
             }
         };
+        // A bridge passes on only the variables that its file specifies.
+        let withholds_aws = self.withholds_aws && matches!(server, Server::Functions(_));
         let program = current_executable()?;
         let spec = ChildSpec::new(
             self.directory,
@@ -174,6 +180,9 @@ impl<'a> Servers<'a> {
             move || {
                 let mut command = Command::new(&program);
                 command.args(&arguments);
+                if withholds_aws {
+                    skill_project::remove_aws_credentials(&mut command);
+                }
                 command
             },
         );

@@ -121,7 +121,7 @@ fn omit_unusable(settings: &mut Settings, screen: Screen) {
         .take_if(|it| !is_usable("--drafter", drafter::load(it).err()));
 }
 
-fn check_slack_file(file: Option<&Path>) -> Result<(), Failure> {
+pub(super) fn check_slack_file(file: Option<&Path>) -> Result<(), Failure> {
     file.map_or(Ok(()), intake::check_slack_file)
         .map_err(|error| {
             Failure::Usage(format!(
@@ -130,7 +130,7 @@ fn check_slack_file(file: Option<&Path>) -> Result<(), Failure> {
         })
 }
 
-fn check_destinations(file: Option<&Path>) -> Result<Destinations, Failure> {
+pub(super) fn check_destinations(file: Option<&Path>) -> Result<Destinations, Failure> {
     Destinations::open(file).map_err(|error| {
         let reason = format_error_chain(&error);
         Failure::Usage(format!(

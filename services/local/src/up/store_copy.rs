@@ -6,6 +6,7 @@
 use std::{
     fs::{self, File},
     io,
+    os::unix::fs::MetadataExt as _,
     path::{Path, PathBuf},
     sync::Arc,
 };
@@ -16,6 +17,7 @@ use erasure::signed::Erasure;
 use host::failpoint;
 use journal::{
     broker::{Durability, ServerConfig},
+    generation::Generation,
     jetstream::{SnapshotClient, SnapshotError},
     layout::StreamCount,
 };
@@ -32,6 +34,7 @@ use super::{
     directory::Directory,
     readiness::{ReadinessCheck, broker_address},
     setup::LocalSetup,
+    storage,
     store_key::StoreKey,
 };
 
@@ -97,29 +100,36 @@ impl StoreCopy<'_> {
                 self.from.path.display()
             )));
         }
-        self.require_space()?;
+        self.require_space(erasure.is_some())?;
 
         let mut source = children.new_group();
         let copied = self.copy(erasure, &mut source).await;
         source.stop().await;
-        let committed = copied.and_then(|()| {
+        let committed = copied.and_then(|generation| {
             if let Some(erasure) = erasure {
                 // The list is committed with the copy, and then moved to the data directory.
                 ops::erasure::write_list(&erasure.list, &self.from.path.with_extension(COPY))?;
                 self.directory.remove_derived_data()?;
             }
-            Ok(self.commit()?)
+            self.commit()?;
+            Ok(generation)
         });
         recover(&self.from.path)?;
-        committed
+        if let Some(generation) = committed? {
+            storage::erasure::delete_earlier(&generation, children.screen()).await?;
+        }
+        Ok(())
     }
 
-    fn require_space(&self) -> Result<(), Failure> {
+    fn require_space(&self, copies_storage: bool) -> Result<(), Failure> {
         let mut bytes = 0;
-        walk(&self.from.path, &mut |path| {
-            path.metadata().map(|it| bytes += it.len())
-        })
-        .context("cannot measure the store")?;
+        let mut measure = |path: &Path| path.metadata().map(|it| bytes += it.len());
+        walk(&self.from.path, &mut measure).context("cannot measure the store")?;
+        let storage = self.directory.storage();
+        let device = |path: &Path| path.metadata().ok().map(|it| it.dev());
+        if copies_storage && device(&storage) == device(&self.from.path) {
+            walk(&storage, &mut measure).context("cannot measure the storage")?;
+        }
         if disk_usage(&self.from.path).is_some_and(|it| it.free() < bytes) {
             return Err(Failure::Unsuccessful(format!(
                 "copying the store requires {} MB of free space: free up space, and repeat the command",
@@ -147,11 +157,12 @@ impl StoreCopy<'_> {
         Ok(source)
     }
 
+    /// After an erasure, the copy has its own generation in the storage, which is returned.
     async fn copy(
         &self,
         erasure: Option<&Erasure>,
         children: &mut Children,
-    ) -> Result<(), Failure> {
+    ) -> Result<Option<Generation>, Failure> {
         let source = connect(&self.open(children).await?, BACKUP)
             .await?
             .with_redaction(erasure.map(|it| Arc::new(it.redaction.clone())));
@@ -175,7 +186,7 @@ impl StoreCopy<'_> {
         source: &SnapshotClient,
         erasure: Option<&Erasure>,
         children: &mut Children,
-    ) -> Result<Result<(), SnapshotError>, Failure> {
+    ) -> Result<Result<Option<Generation>, SnapshotError>, Failure> {
         let copy = self.from.path.with_extension(COPY);
         remove(&copy)?;
         let broker = self
@@ -187,9 +198,11 @@ impl StoreCopy<'_> {
         if copied.is_ok()
             && let Some(erasure) = erasure
         {
+            storage::erasure::redact(&broker, &erasure.redaction).await?;
             ops::erasure::verify(erasure, &broker).await?;
+            return storage::erasure::ship(&broker).await.map(Ok);
         }
-        Ok(copied)
+        Ok(copied.map(|()| None))
     }
 
     /// Starts a server on a port that no client knows.

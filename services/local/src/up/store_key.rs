@@ -16,6 +16,8 @@ use contracts::canonical::{Digest, parsing::text::decode_text};
 use journal::broker::STORE_KEY_VARIABLE;
 use serde::{Deserialize, Serialize};
 
+use super::directory::{Directory, STORE, read_json};
+
 const KEY_CHARS: RangeInclusive<usize> = 32..=1024;
 const FILE_BYTES_MAX: u64 = 8192;
 
@@ -82,7 +84,30 @@ fn resolve_directory(file: &Path) -> Option<PathBuf> {
     Some(file.parent()?.canonicalize().ok()?.join(file.file_name()?))
 }
 
+/// `name` is the kind of key, for the error message.
+pub(super) fn require_outside(
+    directory: &Directory,
+    name: &str,
+    file: &Path,
+) -> Result<(), Failure> {
+    if file
+        .canonicalize()
+        .is_ok_and(|it| it.starts_with(directory.root()))
+    {
+        return Err(Failure::Usage(format!(
+            "the {name} is inside the data directory, where it protects nothing: move it elsewhere"
+        )));
+    }
+    Ok(())
+}
+
 impl KeyRecord {
+    /// Returns the key file of the store in the data directory `data`, if that store is encrypted.
+    pub(super) fn file_of(data: &Path) -> anyhow::Result<Option<PathBuf>> {
+        let record: Option<Self> = read_json(&data.join(STORE).join(RECORD))?;
+        Ok(record.map(|it| it.file))
+    }
+
     pub(super) fn key(&self) -> Result<StoreKey, Failure> {
         let problem = match StoreKey::read(&self.file) {
             Ok(key) if key.record.digest == self.digest => return Ok(key),

@@ -1,5 +1,7 @@
 //! Creates the JetStream streams. Nothing else creates them.
 
+mod storage;
+
 use client::failure::Failure;
 use journal::{
     broker::Durability,
@@ -7,6 +9,7 @@ use journal::{
     layout::StreamCount,
 };
 
+pub use self::storage::{Attachment, attach_storage};
 use crate::log::connection_error;
 
 #[derive(

@@ -1,7 +1,8 @@
 //! Operations on the broker and on local files. Unlike `client`, this crate bypasses the public API.
 //!
-//! * [`install`]: creates the JetStream streams
+//! * [`install`]: creates the JetStream streams; [`storage`]: the options of the archive and the continuous backup
 //! * [`broker`], [`users`]: connection settings, and the broker's users and passwords
+//! * [`cluster`]: sets up production hosts
 //! * [`log`]: opens the event log for reading
 //! * [`backup`]: backup and restore; [`erasure`]: selects and erases executions and tasks
 //! * [`doctor`]: health checks; [`approvers`]: policies that have too few approvers
@@ -10,10 +11,12 @@
 pub mod approvers;
 pub mod backup;
 pub mod broker;
+pub mod cluster;
 pub mod doctor;
 pub mod erasure;
 pub mod install;
 pub mod keys;
 pub mod log;
 pub mod manifest;
+pub mod storage;
 pub mod users;

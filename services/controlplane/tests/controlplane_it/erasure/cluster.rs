@@ -1,6 +1,6 @@
 //! Erasure of live, archived and rejected messages on three brokers.
 
-use std::{fs, path::Path, time::Duration};
+use std::{path::Path, time::Duration};
 
 use contracts::{
     position::StreamId,
@@ -23,7 +23,7 @@ use crate::{
 };
 
 /// Archives and purges these windows.
-async fn archive(url: &str, windows: std::ops::Range<u64>) {
+pub async fn archive(url: &str, windows: std::ops::Range<u64>) {
     let live = LiveWindow::try_new(1, Duration::ZERO).unwrap();
     let archiver =
         Archiver::connect_with_consumers(&ConnectOptions::new(url, "archiver"), live, Vec::new())
@@ -82,26 +82,6 @@ async fn install_cluster() -> Cluster {
         .await
         .unwrap();
     cluster
-}
-
-/// Checks that the projector rejects a read model with erased content, and deletes it.
-async fn replace_stale_read_model(world: &World, url: &str) {
-    let mut projector = command(&["up", "--listen", "0", "--nats-url", url, "--data"]);
-    projector.arg(world.data());
-    let stale =
-        testkit::process::Process::spawn("up", projector, world.scratch("stale.log").as_ref());
-    crate::agent::eventually(|| {
-        world
-            .file("logs/projector.log")
-            .contains("contains erased data")
-            .then_some(())
-    })
-    .await;
-    drop(stale);
-    crate::agent::eventually(|| world.processes().is_empty().then_some(())).await;
-    for suffix in ["", "-wal", "-shm"] {
-        let _ = fs::remove_file(world.path(&format!("read-model.sqlite{suffix}")));
-    }
 }
 
 #[tokio::test]
@@ -188,8 +168,14 @@ async fn no_server_keeps_erased_data_and_archiving_continues() {
         [(2, ())].into()
     );
 
-    replace_stale_read_model(&world, &url).await;
     world.again_with(&["--nats-url", &url]).await;
+    crate::agent::eventually(|| {
+        world
+            .file("logs/projector.log")
+            .contains("predates an erasure")
+            .then_some(())
+    })
+    .await;
     for id in &ids {
         assert_erased(&world, id);
     }

@@ -43,6 +43,7 @@ pub(super) struct Supervisor {
     pub force_stop: CancellationToken,
     pub startup_complete: CancellationToken,
     pub state_sender: watch::Sender<RunState>,
+    pub service_exits: Arc<Notify>,
     pub reload_requests: Arc<Notify>,
     pub is_suspended: watch::Sender<bool>,
 }
@@ -75,6 +76,9 @@ impl Supervisor {
                 .send_modify(|run_state| run_state.stage = Stage::Exited);
             if !self.startup_complete.is_cancelled() {
                 return;
+            }
+            if spec.service.is_some() {
+                self.service_exits.notify_one();
             }
             down_since.get_or_insert_with(Instant::now);
             if started_at.elapsed() > BACKOFF_RESET_AFTER {

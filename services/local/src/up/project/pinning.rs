@@ -202,7 +202,8 @@ pub fn require_current_functions(project: &Project) -> Result<(), Failure> {
 
 /// Runs the code, and writes its manifest.
 pub async fn describe_functions(directory: &Path, screen: Screen) -> Result<(), Failure> {
-    let code = skill_project::Project::open(directory)?;
+    // They may be those of the storage, and nothing is called here.
+    let code = skill_project::Project::open(directory)?.without_aws_credentials();
     code.install_dependencies(screen).await?;
     let (_worker, description) = WorkerProcess::start(&code, None).await?;
     let manifest = description.manifest("0.0.1", code.digest()?)?;

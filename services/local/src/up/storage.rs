@@ -1,0 +1,188 @@
+//! The storage of a data directory, which holds the archive and the continuous backup.
+//!
+//! * `record`: the remembered options; `attachment`: applies them to the broker
+//! * `erasure`: removes erased content
+
+mod attachment;
+pub(super) mod erasure;
+mod record;
+
+use std::time::Duration;
+
+use client::failure::Failure;
+use edge::config::archive;
+use journal::{
+    Connection as _,
+    generation::{Binding, Location, Settings},
+    jetstream::{ConnectOptions, JetStreamJournal, SnapshotClient},
+    permissions::OPERATOR,
+};
+use ops::{
+    broker::BrokerSettings,
+    install::attach_storage,
+    log::connection_error,
+    storage::{StorageArgs, admin, describe, failure},
+    users::INSTALLER,
+};
+use tokio::time::timeout;
+
+pub use self::record::of_directory;
+use self::{
+    attachment::Attachment,
+    record::{Record, is_pipe},
+};
+use super::{
+    broker::Broker, child::Children, directory::Directory, saved_settings::saver::Saver,
+    setup::LocalSetup, store_key::KeyRecord,
+};
+
+const TOPIC: &str = "storage";
+
+/// How long an unresponsive storage can delay the start.
+const CHECK_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// Attaches the storage, and keeps the settings saved in it. The streams must exist, and no service may be running.
+pub(super) async fn start(
+    setup: &LocalSetup<'_>,
+    broker: &Broker,
+    children: &mut Children,
+) -> Result<Option<Settings>, Failure> {
+    let connection = BrokerSettings {
+        url: broker.url.clone(),
+        tls: setup.nats_tls.clone(),
+        passwords: broker.passwords.clone(),
+        streams: setup.settings.stream_count()?,
+    };
+    let settings = if broker.is_managed {
+        Box::pin(attach_managed(setup, &connection)).await?
+    } else {
+        Box::pin(attach_external(setup, &connection)).await?
+    };
+    let Some(settings) = settings else {
+        return Ok(None);
+    };
+    if settings != Location::Directory(setup.directory.storage()).into() {
+        setup.screen.note(TOPIC, &describe(&settings));
+    }
+    // Several data directories can share an external broker, so none of them has the installation's settings.
+    if broker.is_managed {
+        let saver = Saver::new(setup, connection.required_options(OPERATOR)?);
+        children.start_task(|stop| saver.run(stop));
+    }
+    Ok(Some(settings))
+}
+
+/// Records the storage of a data directory that is being restored, and returns its settings.
+pub fn for_restore(directory: &Directory, args: &StorageArgs) -> Result<Settings, Failure> {
+    let own = Location::Directory(directory.storage());
+    let record = Record::inferred(directory, args.applied_to(own.into()))?;
+    let settings = record.settings(directory)?;
+    record.save(directory)?;
+    Ok(settings)
+}
+
+/// Waits until a service exits because a restore has replaced this installation, which no restart can change.
+pub async fn until_fenced(reader: &ConnectOptions, children: &Children) -> Failure {
+    loop {
+        children.next_service_exit().await;
+        if let Ok(Some(current)) = binding(reader).await
+            && let Err(fenced) = require_unfenced(&current).await
+        {
+            return fenced;
+        }
+    }
+}
+
+/// Returns whether the services take the storage's credentials from the environment of this process.
+pub(super) fn uses_environment(settings: &Settings) -> bool {
+    matches!(settings.location, Location::Bucket(_)) && settings.credentials_file.is_none()
+}
+
+pub(super) async fn binding(reader: &ConnectOptions) -> Result<Option<Binding>, Failure> {
+    let journal = Box::pin(JetStreamJournal::connect(reader))
+        .await
+        .map_err(connection_error)?;
+    let binding = journal.binding().await;
+    journal.close().await;
+    binding.map_err(failure)
+}
+
+async fn attach_managed(
+    setup: &LocalSetup<'_>,
+    broker: &BrokerSettings,
+) -> Result<Option<Settings>, Failure> {
+    let admin = admin(broker).await?;
+    let current = admin.binding().await.map_err(failure)?;
+    let args = &setup.args.storage;
+    let settings = if current.is_none()
+        && !args.is_specified()
+        && let Some(requirement) = unmet_requirement(setup.directory, broker).await?
+    {
+        setup.screen.note(
+            TOPIC,
+            &format!("the continuous backup is off: it requires {requirement}"),
+        );
+        None
+    } else {
+        let attachment = Attachment {
+            directory: setup.directory,
+            args,
+            admin: &admin,
+            screen: setup.screen,
+        };
+        Some(Box::pin(attachment.run(current)).await?)
+    };
+    admin.close().await;
+    Ok(settings)
+}
+
+/// Setups that cannot have the default storage keep their archive in the broker.
+async fn unmet_requirement(
+    directory: &Directory,
+    broker: &BrokerSettings,
+) -> Result<Option<&'static str>, Failure> {
+    if KeyRecord::file_of(directory.root())?.is_some_and(|it| is_pipe(&it)) {
+        return Ok(Some("a regular file for `--store-key` or `--storage-key`"));
+    }
+    let client = SnapshotClient::open(&broker.required_options(INSTALLER)?)
+        .await
+        .map_err(connection_error)?;
+    let is_too_old = client.version().is_err();
+    client.close().await;
+    Ok(is_too_old.then_some("nats-server 2.15 or newer"))
+}
+
+/// An external broker has no default storage, and remembers its own.
+async fn attach_external(
+    setup: &LocalSetup<'_>,
+    broker: &BrokerSettings,
+) -> Result<Option<Settings>, Failure> {
+    let installer = broker.required_options(INSTALLER)?;
+    if setup.args.storage.is_specified() {
+        if broker.passwords.is_none() {
+            return Err(Failure::Usage(
+                "the projector needs the archiver's password to use a storage: specify `--nats-passwords`".to_owned(),
+            ));
+        }
+        let archiver = broker.required_options(archive::USER)?;
+        for warning in attach_storage(&installer, &archiver, &setup.args.storage)
+            .await?
+            .warnings
+        {
+            setup.screen.note("warning", &warning);
+        }
+    }
+    let Some(current) = binding(&installer).await? else {
+        return Ok(None);
+    };
+    require_unfenced(&current).await?;
+    Ok(Some(current.settings))
+}
+
+/// Succeeds if the storage is unavailable, because the services check the fence themselves.
+async fn require_unfenced(binding: &Binding) -> Result<(), Failure> {
+    match timeout(CHECK_TIMEOUT, Box::pin(binding.fence())).await {
+        Ok(Ok(Some(fence))) => Err(Failure::Unsuccessful(fence.to_string())),
+        Ok(Ok(None) | Err(_)) | Err(_) => Ok(()),
+    }
+}
