@@ -2,7 +2,7 @@
 """Runs the commands in shared/docs/operations/production.md, from empty hosts to an execution over HTTPS.
 
 Each host is a separate Debian system with systemd, in a container with a network namespace. This script provides what
-the page leaves to the reader: a public certificate, an identity provider with a token, and the copies of `fleet`.
+the page leaves to the reader: a public certificate, a bucket, an identity provider, and the effect of `scp`.
 Requires root, debootstrap, systemd-container and iproute2. Exit code 0: the execution completed; 1: a step failed;
 2: the check could not run.
 """
@@ -32,18 +32,26 @@ DEPLOY = HERE.parent
 TESTING = DEPLOY.parent / "shared" / "testing"
 sys.path[:0] = [str(TESTING / "chaos"), str(TESTING / "check"), str(HERE)]
 
+import bucket  # noqa: E402
 import fleet  # noqa: E402
 import network as networks  # noqa: E402
 import rolling  # noqa: E402
 from dependencies import cache_directory  # noqa: E402
 from provider import Provider, openssl  # noqa: E402
+from seaweed import Seaweed  # noqa: E402
 
 OPERATIONS = DEPLOY.parent / "shared" / "docs" / "operations"
 PAGE = OPERATIONS / "production.md"
 DAY_TWO = OPERATIONS / "maintenance.md"
-HOSTS = ("n1", "n2", "n3")
+SERVERS = ("n1", "n2", "n3")
+# The pages call it "your machine".
+OPERATOR = "operator"
+HOSTS = (*SERVERS, OPERATOR)
 PUBLIC = "control-plane.example.com"
 PROVIDER = "id.example.com"
+STORAGE = "s3.example.com"
+COPY_BUNDLES = "for host in n1 n2 n3; do scp cluster/$host.bundle $host:; done"
+HELLO = {"steps": [{"id": "hello", "uses": "core.echo/echo", "with": {"message": "hello"}}]}
 # Packages preinstalled on each host, in addition to minimal Debian. They include those that the page installs from
 # Debian, because the hosts cannot reach a mirror.
 SYSTEM = "ca-certificates,dbus,nginx-light,openssl,systemd,systemd-sysv"
@@ -61,7 +69,7 @@ class Failed(Exception):
 class Step:
     place: str
     commands: str
-    # The hosts listed on the block's first line. A step with no hosts is a manual step for the reader.
+    # The hosts listed on the block's first line.
     hosts: tuple[str, ...]
 
 
@@ -72,7 +80,14 @@ def steps(page: Path) -> Iterator[Step]:
         commands = textwrap.dedent(fence[2])
         first = commands.partition("\n")[0]
         hosts = tuple(re.findall(r"\bn\d\b", first)) if first.startswith("# on ") else ()
+        if first == "# on your machine":
+            hosts = (OPERATOR,)
         yield Step(f"{page.name}:{text[: fence.start()].count(chr(10)) + 1}", commands, hosts)
+
+
+def providers() -> str:
+    """Returns the manual's example of an identity providers file."""
+    return (OPERATIONS / "identity-providers.md").read_text().partition("```json\n")[2].partition("```")[0]
 
 
 def debian() -> Path:
@@ -177,13 +192,18 @@ class Host:
 
 
 class Production:
-    """Three hosts, and the prerequisites that the page leaves to the reader."""
+    """Three hosts, the operator's machine, and the prerequisites that the page leaves to the reader."""
 
     def __init__(self, packages: list[Path], root: Path) -> None:
         self.root = root
         self.network = networks.Namespaces(HOSTS)
         self.provider_process: subprocess.Popen[bytes] | None = None
         self.hosts: dict[str, Host] = {}
+        self.storage: Seaweed | None = None
+        # The address of this process on the hosts' network.
+        self.address = self.network.hub.address.rpartition(".")[0] + ".253"
+        # The operator's shell keeps its variables between blocks.
+        self.exports = ""
         try:
             self.provide()
             base = debian()
@@ -195,16 +215,17 @@ class Production:
             for host in self.hosts.values():
                 host.booted()
                 host.run("update-ca-certificates")
+            self.prepare_operator()
         except BaseException:
             self.close()
             raise
 
     def provide(self) -> None:
-        """Creates a public CA and a certificate for both public hostnames, and starts the identity provider."""
+        """Creates a public CA and a certificate for the public hostnames, and starts the provider and the storage."""
         at = self.root
         openssl("req", "-x509", "-newkey", "rsa:2048", "-nodes", "-days", "90", "-subj", "/CN=Public authority",
                 "-keyout", at / "public-ca.key", "-out", at / "public-ca.crt")  # fmt: skip
-        names = f"subjectAltName=DNS:{PUBLIC},DNS:{PROVIDER}"
+        names = f"subjectAltName=DNS:{PUBLIC},DNS:{PROVIDER},DNS:{STORAGE}"
         request = openssl("req", "-newkey", "rsa:2048", "-nodes", "-subj", f"/CN={PUBLIC}", "-addext", names,
                           "-keyout", at / "public.key")  # fmt: skip
         certificate = subprocess.run(
@@ -212,10 +233,8 @@ class Production:
              "-copy_extensions", "copy"], input=request, capture_output=True, check=True,
         ).stdout  # fmt: skip
         (at / "public.crt").write_bytes(certificate)
-        issuer = re.search(r'"issuer": "(.*)"', PAGE.read_text())
-        if issuer is None:
-            raise Failed("the page specifies no issuer")
-        self.provider = Provider(at, issuer[1])
+        self.storage = bucket.start(at / "storage", self.address, at / "public.crt", at / "public.key")
+        self.provider = Provider(at, json.loads(providers())["providers"][0]["issuer"])
         self.provider_process = subprocess.Popen(
             self.network.hub.command([sys.executable, str(HERE / "provider.py"), str(self.provider.published),
                                       self.network.hub.address, str(at / "public.crt"), str(at / "public.key")]),
@@ -225,6 +244,7 @@ class Production:
     def prepare(self, host: Host, packages: list[Path]) -> None:
         names = {place.address: name for name, place in self.network.places.items()}
         names[self.network.hub.address] = PROVIDER
+        names[self.address] = STORAGE
         # The public hostname resolves to the first host that has an ingress.
         names[self.network.places["n1"].address] = f"n1 {PUBLIC}"
         lines = [f"{address} {name}" for address, name in {"127.0.0.1": "localhost", **names}.items()]
@@ -235,29 +255,70 @@ class Production:
         host.write("etc/nginx/tls/tls.key", (self.root / "public.key").read_bytes(), 0o600)
         for package in packages:
             host.write(f"root/{package.name}", package.read_bytes())
-        host.write("root/token", self.token(), 0o600)
+
+    def prepare_operator(self) -> None:
+        assert self.storage
+        host = self.hosts[OPERATOR]
+        credentials = f"AWS_ACCESS_KEY_ID={self.storage.key_id}\nAWS_SECRET_ACCESS_KEY={self.storage.secret}\n"
+        host.write("root/bucket.env", credentials, 0o600)
+        host.write("root/hello.json", json.dumps(HELLO))
+        host.write("root/cluster/etc/identity-providers.json", providers())
+        self.operate("dpkg --install control-plane_*.deb")
+        self.storage.create_bucket()
 
     def token(self) -> str:
-        roles = {"roles": ["cp-admin", "cp-submitter"]}
-        return self.provider.token(sub="7f1c", aud="control-plane", kind="person", realm_access=roles)
+        roles = {"roles": ["cp-submitter"]}
+        return self.provider.token(sub="7f1c", aud="control-plane", kind="person", workspace="demo", realm_access=roles)
 
     def follow(self, step: Step) -> str:
         """Runs a block and returns the output from its last host."""
-        said = ""
-        with ThreadPoolExecutor() as pool:
-            ended = list(pool.map(lambda name: self.hosts[name].run(step.commands), step.hosts))
-        for name, done in zip(step.hosts, ended, strict=True):
-            said = done.stdout
-            if done.returncode != 0:
-                raise Failed(f"{step.place} exited with code {done.returncode} on {name}:\n{step.commands}\n{said}")
         if not step.hosts:
-            copies = re.findall(r"scp -pr (\S+) (\w+):", step.commands)
-            if not copies:
-                raise Failed(f"{step.place} specifies no host and is not a recognized manual step")
-            for folder, name in copies:
-                source, target = (self.hosts[host].root / "root" / folder for host in ("n1", name))
-                shutil.copytree(source, target, dirs_exist_ok=True)
-        return said
+            raise Failed(f"{step.place} specifies no host")
+        commands = step.commands.replace(COPY_BUNDLES, "")
+        if step.hosts == (OPERATOR,):
+            commands = self.exports + commands
+            self.exports = "".join(re.findall(r"^export .*\n", commands, re.MULTILINE))
+        is_sequential = step.commands.partition("\n")[0].endswith("in turn")
+        with ThreadPoolExecutor(1 if is_sequential else None) as pool:
+            ended = list(pool.map(lambda name: self.hosts[name].run(commands), step.hosts))
+        for name, done in zip(step.hosts, ended, strict=True):
+            if done.returncode != 0:
+                raise Failed(f"{step.place} exited with code {done.returncode} on {name}:\n{commands}\n{done.stdout}")
+        if COPY_BUNDLES in step.commands:
+            for name in SERVERS:
+                shutil.copy(self.hosts[OPERATOR].root / f"root/cluster/{name}.bundle", self.hosts[name].root / "root")
+        return ended[-1].stdout
+
+    def follow_page(self, page: Path) -> None:
+        for step in steps(page):
+            began = time.monotonic()
+            output = self.follow(step)
+            print(f"{time.monotonic() - began:5.1f} s  {step.place} on {', '.join(step.hosts)}", flush=True)
+            print(textwrap.indent("".join(output.splitlines(keepends=True)[-1:]), " " * 9), end="")
+
+    def operate(self, commands: str) -> str:
+        return self.follow(Step("a check", commands, (OPERATOR,)))
+
+    def verify(self, executions: int) -> str:
+        """Runs an execution with the provider's token, checks the total, and returns the report of `doctor`."""
+        self.hosts[OPERATOR].write("root/token", self.token(), 0o600)
+        self.operate(f"controlplane login submitter --url https://{PUBLIC} --token-file token")
+        self.operate("controlplane --context submitter intent submit Hello --draft hello.json --watch")
+        self.operate("controlplane evidence checkpoint --keep log.checkpoint")
+        report = self.operate("controlplane doctor")
+        total = json.loads(self.operate("controlplane --json execution list"))["total"]
+        if total != executions or "behind the log" not in report:
+            raise Failed(f"expected a backup and {executions} executions, and found {total}:\n{report}")
+        return report
+
+    def maintain(self) -> str:
+        """Follows maintenance.md, with a rotated password and a host that has lost its files."""
+        self.operate("rm cluster/passwords/executor.password")
+        loss = "systemctl stop nats-server; rm -r /var/lib/nats/* /etc/nats* /etc/control-plane/joined.json"
+        self.follow(Step("the loss of a host", loss, ("n3",)))
+        self.follow_page(DAY_TWO)
+        self.operate("controlplane hold lift --restore --yes")
+        return self.verify(2)
 
     def restart(self, rate: float) -> str:
         """Restarts every broker and every service, one at a time, under load."""
@@ -265,7 +326,7 @@ class Production:
         running = threading.Thread(target=load.run)
         running.start()
         try:
-            for host in self.hosts.values():
+            for host in (self.hosts[name] for name in SERVERS):
                 units = ["nats-server"]
                 if host.run("systemctl is-active control-plane.target").returncode == 0:
                     units += [f"control-plane-{service}" for service in fleet.SERVICES]
@@ -280,7 +341,7 @@ class Production:
         finally:
             load.over.set()
             running.join()
-        ended = load.ended(self.hosts["n3"])
+        ended = load.ended(self.hosts[OPERATOR])
         if load.wrong or ended != len(load.executions):
             lines = "\n".join(load.wrong[:20])
             raise Failed(f"{len(load.wrong)} requests and {len(load.executions) - ended} executions failed:\n{lines}")
@@ -296,6 +357,8 @@ class Production:
         if self.provider_process:
             self.provider_process.kill()
             self.provider_process.wait()
+        if self.storage:
+            self.storage.stop()
         self.network.close()
 
 
@@ -364,13 +427,12 @@ def main() -> int:
     try:
         began = time.monotonic()
         production = Production([package.resolve() for package in given.packages], root)
-        print(f"{time.monotonic() - began:5.1f} s  three hosts are running", flush=True)
-        said = ""
-        for step in [*steps(PAGE), *(steps(DAY_TWO) if given.day_two else ())]:
-            said = production.follow(step)
-            where = ", ".join(step.hosts) or "the reader"
-            print(f"{time.monotonic() - began:5.1f} s  {step.place} on {where}", flush=True)
-        print(textwrap.indent(said, "  "))
+        print(f"{time.monotonic() - began:5.1f} s  the hosts are running", flush=True)
+        production.follow_page(PAGE)
+        report = production.verify(1)
+        if given.day_two:
+            report = production.maintain()
+        print(textwrap.indent(report, "  "))
         if given.restart:
             print(f"{production.restart(given.restart)}\n{time.monotonic() - began:5.1f} s", flush=True)
         if given.keep:
