@@ -1,0 +1,21 @@
+//! Files in a directory or in an S3-compatible bucket. The crate knows nothing about their content.
+//!
+//! * `settings`: where the storage is; `files`: reading and writing
+//! * `directory`, `bucket`: the two kinds of storage; `deadline`: their time limits
+//! * `cipher`: checksums and encryption; `secrets`: reads keys and credentials
+
+mod bucket;
+mod cipher;
+mod deadline;
+mod directory;
+mod error;
+mod files;
+mod secrets;
+mod settings;
+
+pub use self::{
+    cipher::Cipher,
+    error::Error,
+    files::Storage,
+    settings::{Location, Settings},
+};
