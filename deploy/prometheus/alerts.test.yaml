@@ -153,6 +153,21 @@ tests:
         eval_time: 40m
         exp_samples: [{ labels: '{alertname="ControlPlaneNotArchived"}', value: 1 }]
 
+  - name: the storage fails briefly, and then for ten minutes
+    interval: 15s
+    input_series:
+      - { series: 'control_plane_backup_lag_seconds{service="projector"}', values: 0+15x8 0+15x40 0x20 }
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 2m
+        exp_samples: []
+      - expr: *firing
+        eval_time: 7m
+        exp_samples: [{ labels: '{alertname="ControlPlaneBackupBehind"}', value: 1 }]
+      - expr: *firing
+        eval_time: 14m
+        exp_samples: []
+
   - name: the account has used more than half of its limit
     interval: 15s
     input_series:

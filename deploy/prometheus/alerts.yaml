@@ -129,6 +129,16 @@ groups:
             Check the process's log for the stream and the reason. Nothing is purged in the meantime, so the event
             streams grow. Everything else continues to work.
 
+      - alert: ControlPlaneBackupBehind
+        expr: control_plane_backup_lag_seconds > 60
+        for: 2m
+        labels: { severity: page }
+        annotations:
+          summary: "{{ $labels.instance }} has been unable to back up for {{ $value | humanizeDuration }}"
+          action: >-
+            Check the projector's log for the reason, and the storage's availability, free space and credentials. Unless
+            another projector succeeds, newer events exist only in the broker. The backup catches up automatically.
+
       - alert: ControlPlanePostgresFailing
         # The range covers the moments in which a failing replica is on standby.
         expr: max by (job) (max_over_time(control_plane_postgres_failing[2m])) == 1
@@ -158,8 +168,8 @@ groups:
         annotations:
           summary: "The broker's store is more than half full{{ with $labels.server }} on {{ . }}{{ end }}"
           action: >-
-            Add storage before the broker starts rejecting appends. Archived events are compressed and kept. A shorter
-            live window reduces only the space used by live events.
+            Add disk space before the broker starts rejecting appends. The archive stays in the broker unless you run
+            `install --storage`. A shorter live window reduces only the space used by live events.
 
       - alert: ControlPlaneBrokerServerOff
         expr: control_plane_broker_server_stores == 0
