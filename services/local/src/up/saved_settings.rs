@@ -46,7 +46,6 @@ pub struct SavedSettings {
     addresses: Value,
     /// The options that `up` does not remember, as typed in a shell.
     options: Vec<String>,
-    store_key: Option<PathBuf>,
     project: Option<PathBuf>,
     /// The configuration files, with their content in base64 if it is saved.
     files: BTreeMap<PathBuf, Option<String>>,
@@ -90,14 +89,6 @@ impl SavedSettings {
         write_private_json(&directory.addresses(), &self.addresses)
             .context("cannot write the addresses")?;
         let mut notes = restoration.notes;
-        if let Some(key) = &self.store_key
-            && KeyRecord::file_of(directory.root())?.is_none()
-        {
-            notes.push(format!(
-                "the original store was encrypted with `--store-key {}`",
-                key.display()
-            ));
-        }
         if !self.options.is_empty() {
             notes.push(format!(
                 "pass these options to `up` again: {}",

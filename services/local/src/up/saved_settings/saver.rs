@@ -25,7 +25,6 @@ use crate::up::{
     project::absolute,
     setup::LocalSetup,
     storage::binding,
-    store_key::KeyRecord,
 };
 
 /// How often the files' timestamps are compared. Events reach the storage at the same interval.
@@ -150,7 +149,6 @@ impl Saver {
             settings: Settings::read(&self.root)?,
             addresses: read_json(&self.addresses)?.unwrap_or_default(),
             options: self.options.clone(),
-            store_key: KeyRecord::file_of(&self.root)?,
             project: Some(self.project.clone()).filter(|it| stamps.contains_key(it)),
             files,
         })
