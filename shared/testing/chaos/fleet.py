@@ -248,6 +248,7 @@ class Fleet:
             "install", "--nats-url", self.direct_url, "--streams", str(self.options.streams),
             "--nats-password-file", str(self.passwords / "installer.password"),
             "--replicas", str(self.options.servers), "--durability", self.options.durability,
+            "--storage", str(self.root / "storage"),
         )  # fmt: skip
 
     def broker_config(self, name: str) -> str:
@@ -327,6 +328,8 @@ class Fleet:
             "CONTROL_PLANE_PRINCIPALS_FILE": str(self.root / "principals.json"),
             "CONTROL_PLANE_DATABASE_URL": f"sqlite://{self.root / 'run' / name}.sqlite",
         }
+        if service == "projector":
+            env["CONTROL_PLANE_ARCHIVER_PASSWORD_FILE"] = str(self.passwords / "archiver.password")
         self.add(name, service, place, [self.binary(service)], env | self.settings)
 
     def url_from(self, host: str) -> str:
