@@ -84,6 +84,16 @@ async fn install_cluster() -> Cluster {
     cluster
 }
 
+async fn until_read_model_is_rebuilt(world: &World) {
+    crate::agent::eventually(|| {
+        world
+            .file("logs/projector.log")
+            .contains("predates an erasure")
+            .then_some(())
+    })
+    .await;
+}
+
 #[tokio::test]
 async fn no_server_keeps_erased_data_and_archiving_continues() {
     let cluster = install_cluster().await;
@@ -169,13 +179,7 @@ async fn no_server_keeps_erased_data_and_archiving_continues() {
     );
 
     world.again_with(&["--nats-url", &url]).await;
-    crate::agent::eventually(|| {
-        world
-            .file("logs/projector.log")
-            .contains("predates an erasure")
-            .then_some(())
-    })
-    .await;
+    until_read_model_is_rebuilt(&world).await;
     for id in &ids {
         assert_erased(&world, id);
     }
