@@ -182,6 +182,9 @@ pub mod names {
     pub const NOTICES_FILE: &str = "CONTROL_PLANE_NOTICES_FILE";
     /// The public URL of the console, used for links in notifications.
     pub const CONSOLE_URL: &str = "CONTROL_PLANE_CONSOLE_URL";
+    /// The storage reads these two itself, because commands use them too.
+    pub const STORAGE_KEY_FILE: &str = "CONTROL_PLANE_STORAGE_KEY_FILE";
+    pub const STORAGE_CREDENTIALS_FILE: &str = "CONTROL_PLANE_STORAGE_CREDENTIALS_FILE";
 }
 
 impl Config {

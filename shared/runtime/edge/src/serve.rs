@@ -1,8 +1,10 @@
 //! The lifecycle of a service process: configuration, connection, health, work and shutdown.
 //!
+//! * [`restore`]: fences, unfinished restores and drills
 //! * [`shutdown`]: graceful, observable shutdown
 //! * [`usage`]: command-line argument handling
 
+pub mod restore;
 pub mod shutdown;
 pub mod usage;
 
@@ -70,7 +72,7 @@ where
 {
     // If the configuration is invalid, start a default logger so that the error can be logged.
     let start_default_logger = |_: &ConfigError| logging::start("info", LogFormat::Text);
-    let config = Config::from_env().inspect_err(start_default_logger)?;
+    let mut config = Config::from_env().inspect_err(start_default_logger)?;
     let origins = Origins::from_env().inspect_err(start_default_logger)?;
     logging::start(&config.log, config.log_format);
     // HTTPS clients need a default `rustls` crypto provider. This call fails only if one is already installed.
@@ -80,7 +82,7 @@ where
     let mut signals = Signals::listen().context("cannot listen for signals")?;
 
     let connected = tokio::select! {
-        connected = connect(service, &config) => Arc::new(connected?),
+        connected = connect(service, &mut config) => Arc::new(connected?),
         _ = signals.next() => return Ok(()),
     };
     let journal: Arc<dyn Journal> = connected.clone();
@@ -98,6 +100,7 @@ where
     });
     host.tracer = logging::tracer(&host.process(), &config.traces, &host.metrics);
     let host = Arc::new(host);
+    restore::enforce_fence(&host).await?;
     let shutdown_state = Arc::new(ShutdownState::new(Arc::clone(&host)));
     let serves_api = matches!(service, Service::Intake | Service::Projector);
     let grace = if serves_api {
@@ -202,7 +205,7 @@ fn load_tls(service: Service, config: &Config) -> anyhow::Result<Option<Arc<Tls>
     Ok(None)
 }
 
-async fn connect(service: Service, config: &Config) -> anyhow::Result<JetStreamJournal> {
+async fn connect(service: Service, config: &mut Config) -> anyhow::Result<JetStreamJournal> {
     let options = config.connect_options(service);
     if options.exposes_password() {
         tracing::warn!(
@@ -210,9 +213,10 @@ async fn connect(service: Service, config: &Config) -> anyhow::Result<JetStreamJ
             names::NATS_URL
         );
     }
-    JetStreamJournal::connect(&options)
+    let journal = JetStreamJournal::connect(&options)
         .await
-        .map_err(|error| anyhow::anyhow!(format_error_chain(&error)))
+        .map_err(|error| anyhow::anyhow!(format_error_chain(&error)))?;
+    Ok(journal)
 }
 
 /// Writes the address file atomically, so that a reader never sees a partial address.

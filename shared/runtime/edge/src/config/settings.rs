@@ -77,6 +77,14 @@ pub const ALL: &[Setting] = &[
         "Set to `disk` if every broker server has `sync_interval: always` [process]",
     ),
     for_all(
+        names::STORAGE_KEY_FILE,
+        "Fallback if the `--storage-key` file is unreadable",
+    ),
+    for_all(
+        names::STORAGE_CREDENTIALS_FILE,
+        "Fallback if the `--storage-credentials` file is unreadable",
+    ),
+    for_all(
         names::ACK_WAIT_MS,
         "Milliseconds before an unacknowledged message is redelivered to another process [15000]",
     ),

@@ -1,0 +1,55 @@
+//! What a restore requires of the services: those of the original stop, and those of the copy start only on a complete log.
+
+use std::{sync::Arc, time::Duration};
+
+use contracts::event::Service;
+use host::process::Host;
+use journal::format_error_chain;
+use tokio::time::{sleep, timeout};
+
+/// The interval between checks for a fence. A storage cannot announce a new file, so it must be polled.
+pub const FENCE_INTERVAL: Duration = Duration::from_secs(5);
+
+/// How long an unreachable storage can delay the start.
+const FIRST_CHECK_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// The limit for later checks, which delay nothing.
+const CHECK_TIMEOUT: Duration = Duration::from_secs(15);
+
+/// Fails if a restore has replaced this installation, and otherwise stops the process as soon as one does.
+pub(super) async fn enforce_fence(host: &Arc<Host>) -> anyhow::Result<()> {
+    match host.service {
+        Service::Executor | Service::Intake | Service::Notifier => {}
+        // These accept no work and cause no effects, and the replaced log stays readable.
+        Service::Planner | Service::Verifier | Service::Projector => return Ok(()),
+    }
+    if let Ok(Ok(Some(fence))) = timeout(FIRST_CHECK_TIMEOUT, host.journal.fence()).await {
+        anyhow::bail!("{fence}");
+    }
+    let host = Arc::clone(host);
+    tokio::spawn(async move { host.shutdown.run_until_cancelled(watch_fence(&host)).await });
+    Ok(())
+}
+
+async fn watch_fence(host: &Host) {
+    let mut has_warned = false;
+    loop {
+        sleep(FENCE_INTERVAL).await;
+        if !host.journal.is_connected() {
+            continue;
+        }
+        let reason = match timeout(CHECK_TIMEOUT, host.journal.fence()).await {
+            Ok(Ok(Some(fence))) => return host.fail(fence.to_string()),
+            Ok(Ok(None)) => {
+                has_warned = false;
+                continue;
+            }
+            Ok(Err(error)) => format_error_chain(&error),
+            Err(error) => error.to_string(),
+        };
+        if !has_warned {
+            tracing::warn!(reason, "cannot check the storage for a fence, will retry");
+            has_warned = true;
+        }
+    }
+}
