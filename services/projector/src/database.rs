@@ -180,6 +180,22 @@ impl Database {
         };
         Ok(Self { writer, readers })
     }
+
+    /// Deletes the files, because deleted rows would remain in them.
+    pub async fn delete(self) -> anyhow::Result<()> {
+        self.readers.close().await;
+        write::close(self.writer.connection).await?;
+        for suffix in ["-wal", "-shm", ""] {
+            let mut file = self.writer.options.get_filename().as_os_str().to_owned();
+            file.push(suffix);
+            if let Err(error) = fs::remove_file(&file)
+                && error.kind() != io::ErrorKind::NotFound
+            {
+                anyhow::bail!("cannot delete `{}`: {error}", file.display());
+            }
+        }
+        Ok(())
+    }
 }
 
 /// Extracts the file path from a URL. `sqlite:///var/lib/read.db` is absolute and `sqlite://read.db` is relative.

@@ -9,10 +9,11 @@
 //! * [`effects`]: the effects and rejections that approvers are warned about
 //! * `comparisons`: records their number for Slack messages
 //! * `interruption`: whether a task's call needed a person, for the statistics
-//! * [`database`]: the SQLite read model
+//! * [`database`]: the SQLite read model; `outdated`: replaces it after a restore or an erasure
 //! * [`excerpt`]: truncated inputs for lists
 //! * [`read_position`]: waiting for a log position
 //! * [`archiver`]: sealing and purging events that have left the log's live window
+//! * `backup`: the continuous backup to the storage
 //! * [`store`]: broker storage usage
 //! * [`ownership`], [`payload_access`]: which executions and payloads a caller can see
 //! * `secrets`: loads the secrets that views mask
@@ -25,6 +26,7 @@
 
 pub mod api;
 pub mod archiver;
+mod backup;
 mod comparisons;
 pub mod console;
 pub mod database;
@@ -40,6 +42,7 @@ pub mod log;
 mod measures;
 mod mixed_batch;
 mod mutex;
+mod outdated;
 mod ownership;
 pub mod payload_access;
 pub mod projection;
@@ -98,7 +101,7 @@ pub async fn start(host: Arc<Host>, config: Config) -> anyhow::Result<Work> {
             names::DATABASE_URL
         )
     })?;
-    let Database { writer, readers } = Database::open(&url).await?;
+    let Database { writer, readers } = outdated::open_current(&host, &url).await?;
     let streams = host.journal.streams();
     let end = log::end_positions(&host, streams.clone())
         .await

@@ -110,9 +110,7 @@ impl ChunkedStatement {
 
 #[derive(Debug, thiserror::Error)]
 pub enum WriteError {
-    #[error(
-        "the read model contains erased data: delete its database, with the `-wal` and `-shm` files"
-    )]
+    #[error("the read model contains erased data: restart the projector to rebuild it")]
     PredatesErasure,
     #[error("cannot write to the read model")]
     Sql(#[from] sqlx::Error),

@@ -58,7 +58,7 @@ pub async fn list(
     };
     findings.finish()?;
     let mut reached = match &input.cursor {
-        Some(cursor) => open_cursor(api, workspace, cursor).await?,
+        Some(cursor) => open_cursor(api, workspace, cursor, input.up_to.as_ref()).await?,
         None => Positions::start(),
     };
     let end = find_end(api, &input, &reached).await?;
@@ -155,41 +155,86 @@ async fn wait_if_in_log(api: &Api, wanted: &Positions) -> Result<bool, Problem> 
     Ok(true)
 }
 
-/// Builds a cursor from the positions and a digest of the events there. A restored log reuses sequence numbers, so
-/// positions alone would silently skip its new events.
+/// Builds a cursor from the positions, a digest of the events there, and a digest that identifies the log. A broker that
+/// has lost events reuses their sequence numbers, so positions alone would silently skip its new events.
 async fn build_cursor(
     api: &Api,
     workspace: &WorkspaceId,
     reached: &Positions,
 ) -> Result<String, Problem> {
+    let events = digest_events(api, workspace, reached).await?;
+    let origin = digest_origin(api, workspace, reached).await?;
+    let reached = reached.clone().in_epoch(api.host.catalogue.log_epoch());
+    Ok(format!("{reached}~{events}~{origin}"))
+}
+
+async fn digest_events(
+    api: &Api,
+    workspace: &WorkspaceId,
+    positions: &Positions,
+) -> Result<String, Problem> {
     let mut content = format!("{workspace}\n").into_bytes();
-    for position in reached.iter() {
+    for position in positions.iter() {
         if let Some(hash) = api.reader.event_hash(position).await? {
             content.extend(hash.bytes());
         }
     }
-    Ok(format!("{reached}~{}", Digest::of(&content)))
+    Ok(Digest::of(&content).to_string())
 }
 
-/// Returns the positions in a cursor, after checking that the log still contains the same events there.
+/// Digests the catalog's first event, which a restore keeps.
+async fn digest_origin(
+    api: &Api,
+    workspace: &WorkspaceId,
+    reached: &Positions,
+) -> Result<String, Problem> {
+    let first = Position {
+        stream: StreamId::Catalogue,
+        sequence: reached.get(StreamId::Catalogue).min(1),
+    };
+    digest_events(api, workspace, &first.into()).await
+}
+
+/// Returns the positions in a cursor, after checking that the log still contains the same events there. If a restore
+/// has cut those events, returns the cut, so that the reader continues with the record of that restore.
 async fn open_cursor(
     api: &Api,
     workspace: &WorkspaceId,
     cursor: &str,
+    up_to: Option<&Positions>,
 ) -> Result<Positions, Problem> {
     let invalid = |message: &str| one_finding("/cursor", INVALID_VALUE, message.to_owned());
-    let reached = cursor.split_once('~').and_then(|(it, _)| it.parse().ok());
-    let reached: Positions = reached
-        .ok_or_else(|| invalid("invalid cursor: copy it unchanged from an earlier response"))?;
-    if wait_if_in_log(api, &reached).await?
-        && build_cursor(api, workspace, &reached).await? == cursor
+    let malformed = || invalid("invalid cursor: copy it unchanged from an earlier response");
+    let replaced = || {
+        invalid(
+            "the log was restored from a backup or replaced, or the cursor belongs to another workspace: start \
+             again without the cursor",
+        )
+    };
+    let (issued, digests) = cursor.split_once('~').ok_or_else(malformed)?;
+    let issued: Positions = issued.parse().map_err(|_| malformed())?;
+    let Some((events, origin)) = digests.split_once('~') else {
+        // An earlier version issued this cursor, so its epoch is unknown.
+        let is_valid = wait_if_in_log(api, &issued).await?
+            && digest_events(api, workspace, &issued).await? == digests;
+        return is_valid.then_some(issued).ok_or_else(replaced);
+    };
+    let catalogue = api.host.catalogue.unconfirmed();
+    let restores = catalogue.restores();
+    let translate = |it: &Positions| restores.translate(it.clone()).map_err(|_| replaced());
+    // A snapshot that the restore has cut cannot be completed.
+    if issued.epoch() != restores.epoch()
+        && let Some(up_to) = up_to
+        && !translate(up_to)?.covers(up_to)
     {
-        return Ok(reached);
+        return Err(replaced());
     }
-    Err(invalid(
-        "the log was restored from a backup or replaced, or the cursor belongs to another workspace: start \
-         again without the cursor",
-    ))
+    let reached = translate(&issued)?.in_epoch(None);
+    let was_cut = !reached.covers(&issued);
+    let is_valid = wait_if_in_log(api, &reached).await?
+        && digest_origin(api, workspace, &reached).await? == origin
+        && (was_cut || digest_events(api, workspace, &reached).await? == events);
+    is_valid.then_some(reached).ok_or_else(replaced)
 }
 
 /// A page, and the room that remains in it.

@@ -41,6 +41,11 @@ pub enum Error {
          {REBUILD}"
     )]
     OtherLog(String),
+    #[error(
+        "the tables contain events that this log lacks ({lost}), because {cut}: save the rows that changed after that \
+         backup, which may be their only record, and {REBUILD}"
+    )]
+    Restored { lost: String, cut: String },
     #[error("`{0}` was written by a newer version: upgrade this projector")]
     NewerEvent(String),
     #[error(

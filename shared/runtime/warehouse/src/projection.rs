@@ -58,6 +58,7 @@ impl Projection {
             // A session owns its connection and folds, so nothing inconsistent outlives a panic.
             let session = host::invariant::contain_async(self.session());
             let Err(error) = session.await.unwrap_or(Err(Error::Panic));
+            let error = self.attribute_to_restore(error);
             self.host.metrics.postgres.set_writer(false);
             self.host.metrics.postgres.set_failing(true);
             let reason = error.to_string();
@@ -78,6 +79,7 @@ impl Projection {
         let mut is_same_log = false;
         while !database.acquire_writer_lock().await? {
             let cursor = database.peek().await?;
+            self.reached.send_replace(cursor.positions());
             // Without this check, a replica would wait silently behind the writer of another control plane.
             if !is_same_log && cursor.0.values().any(|(_, hash)| hash.is_some()) {
                 check_same_log(journal.as_ref(), &cursor).await?;
@@ -85,12 +87,13 @@ impl Projection {
             }
             self.record_success(cursor.positions());
         }
+        database.prepare(&journal.streams()).await?;
+        self.reached.send_replace(database.cursor().positions());
         let mut writer = Writer::resume(journal.as_ref(), database).await?;
         let position = writer.cursor().positions();
         if self.failure.is_none() {
             tracing::info!(%position, "this replica now writes to PostgreSQL");
         }
-        self.reached.send_replace(position);
         self.host.metrics.postgres.set_writer(true);
         loop {
             writer.advance().await?;
@@ -98,6 +101,30 @@ impl Projection {
                 host::incident::raise_or_log(&self.host, &incident).await;
             }
             self.record_success(writer.cursor().positions());
+        }
+    }
+
+    /// If the tables do not match the log and reach past the cut of a restore, reports which events were lost.
+    fn attribute_to_restore(&self, error: Error) -> Error {
+        if !matches!(error, Error::Ahead { .. } | Error::OtherLog(_)) {
+            return error;
+        }
+        let reached = self.reached.borrow();
+        let catalogue = self.host.catalogue.unconfirmed();
+        let mut restores = catalogue.restores().all().iter();
+        let Some(restore) = restores.rfind(|it| !it.cut.covers(&reached)) else {
+            return error;
+        };
+        let mut lost = Vec::new();
+        for Position { stream, sequence } in reached.iter() {
+            let first = restore.cut.get(stream) + 1;
+            if first <= sequence {
+                lost.push(format!("{first} to {sequence} of `{}`", stream.name()));
+            }
+        }
+        Error::Restored {
+            lost: lost.join(", "),
+            cut: restore.describe_cut(),
         }
     }
 

@@ -42,9 +42,8 @@ pub struct Writer<'a> {
 }
 
 impl<'a> Writer<'a> {
-    /// Resumes from the stored positions. `database` must hold the writer lock.
-    pub async fn resume(journal: &'a dyn Journal, mut database: Database) -> Result<Self, Error> {
-        database.prepare(&journal.streams()).await?;
+    /// Resumes from the stored positions. `database` must hold the writer lock, and be prepared.
+    pub async fn resume(journal: &'a dyn Journal, database: Database) -> Result<Self, Error> {
         let epoch = journal.epoch();
         let tail = open_tail(journal, database.cursor()).await?;
         Ok(Self {

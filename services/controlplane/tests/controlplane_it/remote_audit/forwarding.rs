@@ -78,7 +78,7 @@ async fn forwarding_resumes_after_a_crash_without_gaps_or_duplicates() {
 }
 
 #[tokio::test]
-async fn a_cursor_from_after_the_backup_is_rejected_by_the_restored_log() {
+async fn a_cursor_from_after_the_backup_continues_at_the_cut() {
     let world = World::up().await;
     let place = directory();
     let path = |name: &str| place.path().join(name).to_str().unwrap().to_owned();
@@ -90,6 +90,12 @@ async fn a_cursor_from_after_the_backup_is_rejected_by_the_restored_log() {
     world.type_in(&["backup", &path("backup")]).exits(0);
     world.run_hello();
     forward(&world, "late").exits(0);
+    // The cursors of earlier versions do not identify the log.
+    let released = path("released");
+    fs::copy(path("late"), &released).unwrap();
+    crate::cli::edit_json(&released, |it| {
+        it["cursor"] = json!(it["cursor"].as_str().unwrap().rsplit_once('~').unwrap().0);
+    });
     world.stop().await;
     let data = data_in(place.path());
     let restore = ["restore", &path("backup"), "--data", data.to_str().unwrap()];
@@ -101,8 +107,13 @@ async fn a_cursor_from_after_the_backup_is_rejected_by_the_restored_log() {
     let forward = |cursor: &str| world.type_in(&["events", "forward", "--cursor", cursor]);
     // The log ends before the cursor, then at it, and then after it.
     for _ in 0..3 {
-        forward(&late).exits(1).stderr_has("restored from a backup");
+        forward(&released)
+            .exits(1)
+            .stderr_has("restored from a backup");
         world.run_hello();
     }
-    assert_has_each_event_once(&world, &(before + &forward(&early).exits(0).out));
+    for cursor in [early, late] {
+        assert_has_each_event_once(&world, &(before.clone() + &forward(&cursor).exits(0).out));
+        assert_eq!(forward(&cursor).exits(0).out, "");
+    }
 }
