@@ -30,7 +30,7 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
     let directory = args.directory;
     let backup = Backup::create(&options, &directory, global.home_workspace(), None).await?;
     let taken_at = backup.taken_at;
-    let size: u64 = backup.files.iter().map(|file| file.bytes).sum();
+    let size = backup.bytes();
     let report = json!({
         "directory": directory, "takenAt": taken_at, "streams": backup.files.len(), "bytes": size,
     });

@@ -1,5 +1,8 @@
 //! Tests of `backup` on a control plane that is in use, and of `restore` to another location.
 
+#[path = "backups/own_broker.rs"]
+mod own_broker;
+
 use std::{fs, path::Path, thread};
 
 use serde_json::{Value, json};
@@ -131,7 +134,7 @@ async fn restore_rejects_a_corrupt_backup_and_can_cancel_unfinished_executions()
         .exits(0)
         .stdout_has("restored, 1 cancelled")
         .stdout_has("scheduled runs that were due since the backup are skipped")
-        .stdout_has("principals.json --workspace demo`");
+        .stdout_has("its storage may have newer events");
     let streams = data
         .join("broker/data/jetstream")
         .join(journal::broker::ACCOUNT)

@@ -1,5 +1,8 @@
 //! Restores a backup after more has happened. The bank keeps its own ledger, and ignores idempotency keys.
 
+#[path = "restore_drill/from_storage.rs"]
+mod from_storage;
+
 use std::{
     collections::BTreeSet,
     path::Path,

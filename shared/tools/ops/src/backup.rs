@@ -1,16 +1,20 @@
 //! `backup`: writes all of a control plane's broker data to files while it is running. [`restore`] creates a
-//! control plane from those files.
+//! control plane from those files, or from a storage.
 //!
 //! A backup contains the log, the catalog of skills and policies, the archive, large payloads, timers, queued
 //! intents and the access log. It does not contain passwords, tokens, keys, the list of principals, or service settings.
 
 mod append;
+mod archive;
 mod connections;
 mod epoch;
 pub mod executions;
 pub mod restore;
 pub mod retention;
+mod rollback;
 mod schedules;
+pub mod source;
+pub mod takeover;
 mod tasks;
 
 use std::{
@@ -31,6 +35,7 @@ use host::clock::{Ambient as _, System};
 use journal::{
     archive::LIVE_AGE_MIN,
     erased::Redaction,
+    generation::Binding,
     jetstream::{ConnectOptions, Consumer, Snapshot, SnapshotClient, SnapshotError, Stage},
     layout::{ACCESS, StreamCount},
 };
@@ -38,13 +43,20 @@ use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 use tokio::time::Instant;
 
-use crate::log::{command_record, connection_error, warn_if_unrecorded};
+use self::archive::ArchiveCopy;
+use crate::{
+    log::{command_record, connection_error, warn_if_unrecorded},
+    storage,
+};
 
 /// The file that describes the backup. It is written last, so a backup without it is incomplete.
 const MANIFEST_FILE: &str = "backup.json";
 
 /// The backup format version. Increment it for any change that older releases would misread.
-const FORMAT: u32 = 1;
+const FORMAT: u32 = 2;
+
+/// The format of a backup whose snapshots contain every event.
+const FORMAT_WITHOUT_ARCHIVE: u32 = 1;
 
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
@@ -62,6 +74,11 @@ pub struct Backup {
     /// Whether `erase` wrote the backup, while all services were stopped.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_erased: bool,
+    /// The storage of the original. The backup does not depend on it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    storage: Option<Binding>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    archive: Option<ArchiveCopy>,
     pub files: Vec<SnapshotFile>,
 }
 
@@ -94,7 +111,7 @@ fn prepare(directory: &Path) -> Result<(), Failure> {
 pub(crate) fn clear(directory: &Path) {
     let entries = fs::read_dir(directory).into_iter().flatten().flatten();
     for entry in entries {
-        let _ = fs::remove_file(entry.path());
+        let _ = fs::remove_file(entry.path()).or_else(|_| fs::remove_dir_all(entry.path()));
     }
 }
 
@@ -247,7 +264,7 @@ impl Backup {
         let client = SnapshotClient::open(options)
             .await
             .map_err(connection_error)?
-            .with_redaction(redaction);
+            .with_redaction(redaction.clone());
         let taken_at = System.now();
         let written = match snapshot_streams(&client, directory).await {
             Ok((broker_version, files)) => {
@@ -255,7 +272,9 @@ impl Backup {
                     Stage::of(&snapshot_file.snapshot.stream) == Stage::Log
                 };
                 let backup = Backup {
-                    format: FORMAT,
+                    format: FORMAT_WITHOUT_ARCHIVE,
+                    storage: None,
+                    archive: None,
                     is_erased,
                     taken_at,
                     version: env!("CARGO_PKG_VERSION").to_owned(),
@@ -265,12 +284,41 @@ impl Backup {
                         .unwrap_or(u8::MAX),
                     files,
                 };
-                backup.write(directory).map(|()| backup)
+                Box::pin(backup.complete(options, directory, redaction.as_deref())).await
             }
             Err(failure) => Err(failure),
         };
         client.close().await;
         written.inspect_err(|_| clear(directory))
+    }
+
+    /// Makes the snapshots independent of the log's storage, and writes the description.
+    async fn complete(
+        mut self,
+        options: &ConnectOptions,
+        directory: &Path,
+        redaction: Option<&Redaction>,
+    ) -> Result<Self, Failure> {
+        for file in &mut self.files {
+            if let Some(binding) = file.snapshot.take_binding().map_err(storage::failure)? {
+                self.storage = Some(binding);
+            }
+        }
+        if self.storage.is_some() {
+            let options = options.clone().streams(self.stream_count()?);
+            self.archive = ArchiveCopy::create(&options, directory, redaction).await?;
+        }
+        if self.archive.is_some() {
+            self.format = FORMAT;
+        }
+        self.write(directory)?;
+        Ok(self)
+    }
+
+    /// Returns the size of the snapshots and the archive.
+    pub fn bytes(&self) -> u64 {
+        let snapshots: u64 = self.files.iter().map(|file| file.bytes).sum();
+        snapshots + self.archive.as_ref().map_or(0, |it| it.bytes)
     }
 
     fn write(&self, directory: &Path) -> Result<(), Failure> {

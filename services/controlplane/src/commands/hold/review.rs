@@ -36,17 +36,17 @@ impl Args {
         let listed: hold::ListOutput = api
             .call(OperationName::HoldList, &hold::ListInput {})
             .await?;
-        match listed
+        let placed = listed
             .holds
             .iter()
-            .find(|it| it.scope == HoldScope::Restore)
-        {
+            .find(|it| it.scope == HoldScope::Restore);
+        match placed {
             Some(hold) => screen.line(&sanitize_text(hold.reason.as_deref().unwrap_or_default())),
             None if self.go_on => {}
             // The request to lift the hold reports that there is none.
             None => return Ok(()),
         }
-        let input = json!({ "statuses": Status::UNFINISHED, "limit": SHOWN_MAX, "atLeast": listed.position });
+        let mut input = json!({ "statuses": Status::UNFINISHED, "limit": SHOWN_MAX, "atLeast": listed.position });
         let found: execution::ListOutput =
             calls::with_summaries(api, OperationName::ExecutionList, &input).await?;
         if !found.items.is_empty() {
@@ -70,6 +70,15 @@ impl Args {
             "a step that may have run and is unsafe to repeat is not sent: it gets an unknown outcome, which \
              `execution list --outcome-unknown` shows"
         });
+        if let Some(hold) = placed
+            && let Some(filters) = input.as_object_mut()
+        {
+            filters.insert("createdFrom".to_owned(), json!(hold.placed_at));
+            warn_of_resubmissions(
+                screen,
+                &api.call(OperationName::ExecutionList, &input).await?,
+            );
+        }
         screen.line(
             "first repeat any revocations, holds and rule changes that were made after the backup",
         );
@@ -82,5 +91,19 @@ impl Args {
             "the hold stays in place",
             "lift it",
         )
+    }
+}
+
+/// A lost execution leaves no record, so its resubmission cannot be told from a new request.
+fn warn_of_resubmissions(screen: Screen, later: &execution::ListOutput) {
+    if later.total == 0 {
+        return;
+    }
+    screen.line(&format!(
+        "{} arrived after the restore and may repeat a lost request: check the tool's own records first",
+        count(later.total, "execution")
+    ));
+    for execution in &later.items {
+        screen.line(&format!("  {}", execution.execution_id));
     }
 }

@@ -14,7 +14,7 @@ use contracts::{
 use domain::execution::{Execution, ExecutionState, intake};
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 use host::{
-    aggregate::load,
+    aggregate::load_confirmed,
     clock::{Ambient as _, System},
 };
 use journal::{Journal, timer::Timer};
@@ -23,10 +23,13 @@ use replay::report::Unfinished;
 use super::append::{CONCURRENCY, restore_actor, store};
 use crate::broker::BrokerSettings;
 
+/// The services that process executions.
+pub(super) const WOKEN: [Service; 3] = [Service::Planner, Service::Verifier, Service::Executor];
+
 /// Sets an immediate timer for every service that may have pending work for an unfinished execution.
 pub async fn wake(broker: &BrokerSettings, unfinished: &[Unfinished]) -> Result<(), Failure> {
     let now = System.now();
-    for service in [Service::Planner, Service::Verifier, Service::Executor] {
+    for service in WOKEN {
         let journal = crate::log::connect(&broker.required_options(service.as_str())?).await?;
         let pending = unfinished
             .iter()
@@ -80,10 +83,18 @@ fn aggregate(execution: &Unfinished) -> Result<(AggregateId, ExecutionId), Failu
 }
 
 /// Cancels the executions by storing the same event that intake stores for a cancellation request.
-pub async fn cancel(broker: &BrokerSettings, unfinished: &[Unfinished]) -> Result<(), Failure> {
+/// Returns those that were not already stopping.
+pub async fn cancel<'a>(
+    broker: &BrokerSettings,
+    unfinished: &'a [Unfinished],
+    submitted_after: Option<Timestamp>,
+) -> Result<Vec<&'a Unfinished>, Failure> {
     let by = restore_actor()?;
     let reason = Some(contracts::wording::CANCELLED_BY_RESTORE);
     request_all(broker, unfinished, |known, now| {
+        if submitted_after.is_some_and(|at| known.intent.received_at <= at) {
+            return Ok(Vec::new());
+        }
         intake::cancel(known, &by, reason, now)
     })
     .await
@@ -104,30 +115,32 @@ pub async fn mark(
         Ok(intake::comment(known, &text, &by, now).unwrap_or_default())
     })
     .await
+    .map(drop)
 }
 
-async fn request_all(
+/// Returns the executions that got an event.
+async fn request_all<'a>(
     broker: &BrokerSettings,
-    unfinished: &[Unfinished],
+    unfinished: &'a [Unfinished],
     decide: impl Fn(&ExecutionState, Timestamp) -> intake::Decision,
-) -> Result<(), Failure> {
+) -> Result<Vec<&'a Unfinished>, Failure> {
     let journal = crate::log::connect(&broker.required_options(Service::Intake.as_str())?).await?;
     let stored = stream::iter(unfinished)
         .map(|it| request(&journal, it, &decide))
-        .buffer_unordered(CONCURRENCY)
-        .try_collect()
+        .buffered(CONCURRENCY)
+        .try_collect::<Vec<_>>()
         .await;
     journal.close().await;
-    stored
+    Ok(stored?.into_iter().flatten().collect())
 }
 
-async fn request(
+async fn request<'a>(
     journal: &Arc<dyn Journal>,
-    execution: &Unfinished,
+    execution: &'a Unfinished,
     decide: impl Fn(&ExecutionState, Timestamp) -> intake::Decision,
-) -> Result<(), Failure> {
+) -> Result<Option<&'a Unfinished>, Failure> {
     let (aggregate, id) = aggregate(execution)?;
-    let state = load(journal.as_ref(), &aggregate, execution.version).await;
+    let state = load_confirmed(journal.as_ref(), &aggregate).await;
     let state: Execution = state.map_err(anyhow::Error::new)?;
     let now = System.now();
     let events = match intake::require_existing(&state, id).and_then(|known| decide(known, now)) {
@@ -135,7 +148,7 @@ async fn request(
         Err(intake::Rejection::Finished(_)) => Vec::new(),
         events => events.map_err(anyhow::Error::new)?,
     };
-    store(journal, &aggregate, state, events, now)
-        .await
-        .map(drop)
+    let is_changed = !events.is_empty();
+    store(journal, &aggregate, state, events, now).await?;
+    Ok(is_changed.then_some(execution))
 }

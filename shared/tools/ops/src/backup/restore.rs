@@ -1,18 +1,24 @@
 //! Loads a backup into an empty broker, and resumes or cancels the unfinished executions that a replay finds.
 
-use std::path::Path;
-
 use client::failure::Failure;
-use contracts::{ids::WorkspaceId, operations::access::AccessKind};
+use contracts::{
+    event::Service, ids::WorkspaceId, operations::access::AccessKind, time::Timestamp,
+};
 use edge::config::archive;
-use journal::jetstream::{SnapshotClient, Stage};
+use host::failpoint;
+use journal::{
+    jetstream::{SnapshotClient, Stage},
+    permissions::OPERATOR,
+};
 use replay::{Report, report::LISTED_MAX};
 use serde::Serialize;
 
 use super::{
-    Backup, connections, epoch, executions, retention,
+    connections, epoch, executions, retention, rollback,
     schedules::{self, MissedRuns},
-    snapshot_error, snapshot_path, tasks,
+    snapshot_error,
+    source::Source,
+    tasks,
 };
 use crate::{
     broker::BrokerSettings,
@@ -25,15 +31,41 @@ pub enum UnfinishedAction {
     /// Send nothing until `hold lift --restore`
     #[default]
     Hold,
-    /// Resume unfinished executions from their state in the backup
+    /// Resume them
     GoOn,
-    /// Cancel unfinished executions, discard intents that were queued for intake, and skip missed scheduled runs
+    /// Cancel them, discard queued intents, and skip missed scheduled runs
     Cancel,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Purpose {
+    /// The original is lost, with the events after its backup.
+    Recovery,
+    /// The original keeps running, and the copy must not affect it.
+    Drill,
+    /// Nothing has happened since `erase` wrote the backup.
+    Erasure,
+}
+
+/// A restore into one broker. Call its methods in the order of their definitions.
+pub struct Restore<'a> {
+    pub broker: &'a BrokerSettings,
+    /// The number of replicas of each stream, unless it is that of the original.
+    pub replicas: Option<u8>,
+    pub purpose: Purpose,
+    pub unfinished: UnfinishedAction,
+    /// What was granted after this time is revoked.
+    pub at: Option<Timestamp>,
 }
 
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct RestoreSummary {
+    /// The log contains every event that was stored before this time.
+    pub recovered_until: Timestamp,
+    /// A description of each change that [`Restore::at`] caused.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub rolled_back: Vec<String>,
     /// The number of cancelled executions.
     pub cancelled: u64,
     /// The number of intents that were queued for intake and were not restored.
@@ -48,17 +80,18 @@ pub struct RestoreSummary {
     pub replay: Report,
 }
 
-impl Backup {
-    /// Loads all streams into an empty broker. Returns the number of queued intents that were not restored.
-    pub async fn load(
-        &self,
-        directory: &Path,
-        unfinished: UnfinishedAction,
-        broker: &BrokerSettings,
-        replicas: Option<u8>,
-    ) -> Result<u64, Failure> {
-        let client = SnapshotClient::open(&broker.required_options(INSTALLER)?).await;
-        let client = client.map_err(connection_error)?;
+impl Restore<'_> {
+    /// Checks the passwords, and that the broker is empty.
+    pub async fn prepare(&self, has_storage: bool) -> Result<(), Failure> {
+        let mut users = vec![OPERATOR, Service::Intake.as_str()];
+        users.extend(has_storage.then_some(archive::USER));
+        if self.unfinished != UnfinishedAction::Cancel {
+            users.extend(executions::WOKEN.map(Service::as_str));
+        }
+        for user in users {
+            self.connect(user).await?.close().await;
+        }
+        let client = self.connect(INSTALLER).await?;
         client.version().map_err(snapshot_error)?;
         client
             .require_readable_store()
@@ -69,13 +102,21 @@ impl Backup {
                 "the broker already has the stream `{stream}`: restore into an empty broker"
             )));
         }
+        client.close().await;
+        Ok(())
+    }
+
+    /// Loads all streams. Returns the number of queued intents that were not restored.
+    pub async fn load(&self, source: &Source) -> Result<u64, Failure> {
+        let client = self.connect(INSTALLER).await?;
+        let mut snapshots = source.snapshots();
+        snapshots.sort_by_key(|it| Stage::of(&it.stream) != Stage::Catalogue);
         let mut skipped = 0;
-        for snapshot_file in &self.files {
-            let mut snapshot = snapshot_file.snapshot.clone();
-            if let Some(replicas) = replicas {
+        for mut snapshot in snapshots {
+            if let Some(replicas) = self.replicas {
                 snapshot = snapshot.with_replicas(replicas);
             }
-            if unfinished == UnfinishedAction::Cancel
+            if self.unfinished == UnfinishedAction::Cancel
                 && Stage::of(&snapshot.stream) == Stage::Inboxes
             {
                 skipped += snapshot.messages();
@@ -85,14 +126,9 @@ impl Backup {
                     .map_err(snapshot_error)?;
                 continue;
             }
-            let file = snapshot_path(directory, &snapshot.stream);
-            let input = tokio::fs::File::open(&file).await;
-            let mut input = input.map_err(anyhow::Error::new)?;
-            let restored = client.restore(&snapshot, &mut input).await;
-            restored.map_err(snapshot_error)?;
+            Box::pin(source.load_stream(&client, &snapshot)).await?;
             if snapshot.may_have_gaps() {
-                let archiver = SnapshotClient::open(&broker.required_options(archive::USER)?).await;
-                let archiver = archiver.map_err(connection_error)?;
+                let archiver = self.connect(archive::USER).await?;
                 let purged = archiver.purge(&snapshot).await;
                 archiver.close().await;
                 purged.map_err(snapshot_error)?;
@@ -102,59 +138,82 @@ impl Backup {
                 .await
                 .map_err(snapshot_error)?;
         }
-        let created = client.ensure_access_log(self.stream_count()?).await;
+        let created = client.ensure_access_log(self.broker.streams).await;
         created.map_err(connection_error)?;
         let reason = format!(
             "restored the backup taken at {}: later records are lost",
-            self.taken_at
+            source.taken_at()
         );
         let (id, record) = command_record(AccessKind::Restore, "restore", Some(reason));
         warn_if_unrecorded(client.record_access(&id, &record).await);
         client.close().await;
+        source.load_objects(self.broker).await?;
+        failpoint::reach("restore-loaded");
         Ok(skipped)
     }
 
-    /// Completes a restore after [`Self::load`]. `replay` must list every unfinished execution of the loaded log.
-    /// With `is_current`, nothing has happened since the backup.
-    pub async fn finish_restore(
+    /// Appends the events of the restore. `replay` must list every unfinished execution of the loaded log.
+    pub async fn finish(
         &self,
+        source: &Source,
         mut replay: Report,
         skipped: u64,
-        unfinished: UnfinishedAction,
-        is_current: bool,
-        broker: &BrokerSettings,
     ) -> Result<RestoreSummary, Failure> {
+        let Self {
+            broker, unfinished, ..
+        } = *self;
+        let taken_at = source.taken_at();
         let mut awaiting_review = Vec::new();
         let mut held = Vec::new();
-        if !is_current {
+        let mut rolled_back = Vec::new();
+        let mut cancelled = 0;
+        if self.purpose != Purpose::Erasure {
             awaiting_review =
-                epoch::begin(broker, self.taken_at, unfinished, &replay.unfinished).await?;
+                epoch::begin(broker, taken_at, unfinished, &replay.unfinished).await?;
             tasks::end(broker, &replay.active_tasks).await?;
             connections::end(broker).await?;
             held = retention::hold(broker).await?;
             if unfinished == UnfinishedAction::Hold {
-                executions::mark(broker, &replay.unfinished, self.taken_at).await?;
+                executions::mark(broker, &replay.unfinished, taken_at).await?;
             }
         }
-        let mut cancelled = 0;
+        if let Some(at) = self.at {
+            rolled_back = Box::pin(rollback::revoke_since(broker, at)).await?;
+            for later in executions::cancel(broker, &replay.unfinished, Some(at)).await? {
+                rolled_back.push(format!(
+                    "{}: cancelled the execution {}",
+                    later.workspace, later.execution
+                ));
+                cancelled += 1;
+            }
+        }
         match unfinished {
             UnfinishedAction::Hold | UnfinishedAction::GoOn => {
                 executions::wake(broker, &replay.unfinished).await?;
-                schedules::resume(broker, MissedRuns::CatchUp(self.taken_at)).await?;
+                schedules::resume(broker, MissedRuns::CatchUp(taken_at)).await?;
             }
             UnfinishedAction::Cancel => {
-                executions::cancel(broker, &replay.unfinished).await?;
+                executions::cancel(broker, &replay.unfinished, None).await?;
                 schedules::resume(broker, MissedRuns::Skip).await?;
                 cancelled = replay.summary.unfinished;
             }
         }
         replay.unfinished.truncate(LISTED_MAX);
         Ok(RestoreSummary {
+            recovered_until: taken_at,
+            rolled_back,
             cancelled,
             left_out: skipped,
             held,
             awaiting_review,
             replay,
         })
+    }
+
+    async fn connect(&self, user: &str) -> Result<SnapshotClient, Failure> {
+        let options = self.broker.required_options(user)?;
+        Box::pin(SnapshotClient::open(&options))
+            .await
+            .map_err(connection_error)
     }
 }

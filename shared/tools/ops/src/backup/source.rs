@@ -1,0 +1,144 @@
+//! What a restore reads: a full backup, or the continuous backup in a storage.
+
+use std::path::{Path, PathBuf};
+
+use client::failure::Failure;
+use contracts::{event::Service, time::Timestamp};
+use journal::{
+    generation::{Binding, Generation, Settings, StorageError, StoredArchive},
+    jetstream::{Recovery, Snapshot, SnapshotClient},
+    layout::{ARCHIVE, StreamCount},
+};
+
+use super::{Backup, MANIFEST_FILE, snapshot_error, snapshot_path};
+use crate::{broker::BrokerSettings, storage::failure};
+
+pub enum Source {
+    Full {
+        backup: Box<Backup>,
+        directory: PathBuf,
+        archive: Option<StoredArchive>,
+    },
+    Storage(Box<Recovery>),
+}
+
+impl Source {
+    pub fn is_full_backup(directory: &Path) -> bool {
+        directory.join(MANIFEST_FILE).exists()
+    }
+
+    pub async fn full_backup(directory: &Path) -> Result<Self, Failure> {
+        let backup = Box::new(Backup::read(directory).await?);
+        let archive = match backup.archive.as_ref().zip(backup.storage.as_ref()) {
+            Some((copy, original)) => Some(copy.open(directory, original).await?),
+            None => None,
+        };
+        Ok(Self::Full {
+            backup,
+            directory: directory.to_owned(),
+            archive,
+        })
+    }
+
+    /// Opens the newest recovery point of the newest generation.
+    pub async fn storage(settings: &Settings) -> Result<Self, StorageError> {
+        let newest = Binding::active(settings).await?.pop();
+        let newest =
+            newest.ok_or_else(|| StorageError::NoBackup(Box::new(settings.location.clone())))?;
+        let recovery = Recovery::open(Generation::open(newest).await?).await?;
+        Ok(Self::Storage(Box::new(recovery)))
+    }
+
+    /// The source contains every event that was stored before this time.
+    pub fn taken_at(&self) -> Timestamp {
+        match self {
+            Self::Full { backup, .. } => backup.taken_at,
+            Self::Storage(recovery) => recovery.taken_at,
+        }
+    }
+
+    pub fn stream_count(&self) -> Result<StreamCount, Failure> {
+        match self {
+            Self::Full { backup, .. } => backup.stream_count(),
+            Self::Storage(recovery) => Ok(recovery.stream_count),
+        }
+    }
+
+    /// Returns the description of a full backup.
+    pub fn backup(&self) -> Option<&Backup> {
+        match self {
+            Self::Full { backup, .. } => Some(backup),
+            Self::Storage(_) => None,
+        }
+    }
+
+    /// Returns the storage of the installation that was backed up.
+    pub fn original(&self) -> Option<&Binding> {
+        match self {
+            Self::Full { backup, .. } => backup.storage.as_ref(),
+            Self::Storage(recovery) => Some(recovery.archive.generation.binding()),
+        }
+    }
+
+    /// Returns the events that are not loaded into the broker, and therefore require a storage.
+    pub fn archive(&self) -> Option<&StoredArchive> {
+        match self {
+            Self::Full { archive, .. } => archive.as_ref(),
+            Self::Storage(recovery) => Some(&recovery.archive),
+        }
+    }
+
+    pub async fn saved_settings(&self) -> Result<Option<Vec<u8>>, Failure> {
+        let Self::Storage(recovery) = self else {
+            return Ok(None);
+        };
+        let saved = recovery.archive.generation.saved_settings().await;
+        Ok(saved.map_err(failure)?.map(Vec::from))
+    }
+
+    pub(super) fn snapshots(&self) -> Vec<Snapshot> {
+        match self {
+            Self::Full { backup, .. } => {
+                backup.files.iter().map(|it| it.snapshot.clone()).collect()
+            }
+            Self::Storage(recovery) => recovery.snapshots.clone(),
+        }
+    }
+
+    /// Creates the stream of one of the snapshots, without its consumers.
+    pub(super) async fn load_stream(
+        &self,
+        client: &SnapshotClient,
+        snapshot: &Snapshot,
+    ) -> Result<(), Failure> {
+        match self {
+            Self::Storage(recovery) => recovery.load(client, snapshot).await.map_err(failure),
+            // This stream has only the index, which is rebuilt from the copy.
+            Self::Full {
+                archive: Some(_), ..
+            } if snapshot.stream == ARCHIVE => {
+                client.restore_empty(snapshot).await.map_err(snapshot_error)
+            }
+            Self::Full { directory, .. } => {
+                let input = tokio::fs::File::open(snapshot_path(directory, &snapshot.stream)).await;
+                let mut input = input.map_err(anyhow::Error::new)?;
+                client
+                    .restore(snapshot, &mut input)
+                    .await
+                    .map_err(snapshot_error)
+            }
+        }
+    }
+
+    /// Stores the large payloads that no snapshot contains.
+    pub(super) async fn load_objects(&self, broker: &BrokerSettings) -> Result<(), Failure> {
+        let Self::Storage(recovery) = self else {
+            return Ok(());
+        };
+        let journal =
+            crate::log::connect(&broker.required_options(Service::Intake.as_str())?).await?;
+        let loaded = recovery.load_objects(journal.as_ref()).await;
+        journal.close().await;
+        loaded.map_err(failure)
+    }
+}
