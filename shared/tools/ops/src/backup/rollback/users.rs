@@ -26,7 +26,7 @@ impl Rollback<'_> {
         }
         if was_managed && !has_administrator {
             let advice = format!(
-                "no administrator is left: run `controlplane user add ID --role admin --workspace {workspace} --principals FILE`"
+                "no administrator is left: run `controlplane user add ID --role admin --role user-admin --workspace {workspace} --principals FILE`"
             );
             self.report(workspace, &advice);
         }
