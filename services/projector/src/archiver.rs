@@ -12,6 +12,7 @@ use contracts::{
     position::{Positions, StreamId},
     subject::{AggregateId, ROOT},
 };
+use futures::FutureExt as _;
 use host::{
     failpoint,
     incident::{self, Incident},
@@ -27,7 +28,7 @@ use tokio::{
     time::{Instant, sleep_until},
 };
 
-use crate::{history::FORKED, store};
+use crate::{backup, history::FORKED, store};
 
 /// The interval for rechecking a consumer that blocks a purge. Polling is needed because the archiver is not
 /// notified of acknowledgments.
@@ -122,20 +123,25 @@ pub async fn run(
         );
         return;
     };
-    let shutdown = host.shutdown.clone();
-    tokio::select! {
-        () = archive(&host, &options, live, positions) => {}
-        () = shutdown.cancelled() => {}
-    }
+    let archiver = tokio::select! {
+        archiver = connect(&host, &options, live) => archiver,
+        () = host.shutdown.cancelled() => return,
+    };
+    let archiving = async {
+        tokio::select! {
+            () = follow(&host, &archiver, live, positions.clone()).boxed() => {}
+            never = store::watch(&host, &archiver) => match never {},
+            () = host.shutdown.cancelled() => {}
+        }
+    };
+    tokio::join!(
+        archiving,
+        backup::run(&host, &archiver, positions.clone()).boxed()
+    );
 }
 
-async fn archive(
-    host: &Host,
-    options: &ConnectOptions,
-    live: LiveWindow,
-    positions: watch::Receiver<Positions>,
-) {
-    let archiver = loop {
+async fn connect(host: &Host, options: &ConnectOptions, live: LiveWindow) -> Archiver {
+    loop {
         match Archiver::connect(options, live).await {
             Ok(archiver) => break archiver,
             Err(error) => {
@@ -148,10 +154,6 @@ async fn archive(
                 tokio::time::sleep(RETRY_AFTER).await;
             }
         }
-    };
-    tokio::select! {
-        () = follow(host, &archiver, live, positions) => {}
-        never = store::watch(host, &archiver) => match never {},
     }
 }
 
@@ -238,6 +240,9 @@ impl ArchivePass<'_> {
         let mut blocker = Wait::FOREVER;
         loop {
             let stream_state = archiver.progress(stream).await?;
+            if stream_state.has_storage {
+                backup::migrate(archiver).await?;
+            }
             let archiving = &self.host.metrics.archiving;
             archiving.set_progress(
                 stream,
@@ -276,6 +281,17 @@ impl ArchivePass<'_> {
             let due = archiver
                 .due(stream, stream_state.sealed, stream_state.last)
                 .await?;
+            if due == SealDue::Now && stream_state.has_storage {
+                match archiver.store(stream, stream_state.sealed).await {
+                    Ok(verified) => {
+                        failpoint::reach("archive-sealed");
+                        progress.verified.insert(stream_state.sealed, verified);
+                    }
+                    Err(ArchiveError::ConcurrentlyArchived { .. }) => {}
+                    Err(error) => return Err(error),
+                }
+                continue;
+            }
             if due == SealDue::Now {
                 match self.seal(stream_state.sealed).await {
                     Ok(()) => {

@@ -15,7 +15,7 @@ from pathlib import Path
 
 sys.path.append(str(Path(__file__).resolve().parents[1] / "check"))
 
-from dependencies import copy_into, digest, is_complete, locked, refill, remove_unused, run
+from dependencies import COMPLETE, cache_directory, copy_into, digest, is_complete, locked, refill, remove_unused, run
 from harness import DEBUG_BUILD, ROOT, Failed
 
 KIND = "cargo"
@@ -58,12 +58,19 @@ def units(build: Path) -> set[str]:
     return {path.name for path in build.glob(".fingerprint/*")}
 
 
+def closest_key() -> str:
+    """Falls back to the last used entry, because a new dependency leaves most other crates unchanged."""
+    wanted = key()
+    used_at = {path.parent.name: path.stat().st_mtime for path in (cache_directory() / KIND).glob(f"*/{COMPLETE}")}
+    return wanted if wanted in used_at else max(used_at, key=lambda name: used_at[name], default=wanted)
+
+
 def restore() -> str:
     if units(DEBUG_BUILD):
         return "this checkout has its own build"
-    with locked(KIND, key()) as entry:
+    with locked(KIND, closest_key()) as entry:
         if not is_complete(entry):
-            return "the cache has no compiled dependencies for this lock file"
+            return "the cache has no compiled dependencies"
         # The fingerprints come last, so that Cargo compiles again whatever an interrupted copy left incomplete.
         for folder in ("deps", "build", ".fingerprint"):
             copy_into(entry / folder, DEBUG_BUILD / folder)

@@ -41,6 +41,7 @@ def preparation() -> list[Step]:
         Step("build", f"cargo build --quiet {SELECTION} --bins", Load.LIGHT, ("restore",)),
         Step("broker", "deploy/get-nats-server", Load.LIGHT),
         Step("postgres", "deploy/get-postgres && deploy/get-pgbouncer", Load.LIGHT),
+        Step("seaweedfs", "deploy/get-seaweedfs", Load.LIGHT),
         # After PostgreSQL, because only one process can use apt at a time.
         Step("chromium", f"{CHECK}/dependencies.py chromium", Load.LIGHT, after=("postgres",)),
         Step(
@@ -131,6 +132,8 @@ def end_to_end() -> list[Check]:
               needs=("postgres",)),
         check("published", f"{CHECK}/published.py", "schemas/http/*", "schemas/nats/*", "shared/runtime/edge/src/*",
               "*/check/asyncapi.mjs", "*/check/schemathesis.toml", "*/check/requirements.txt", "*/check/package*.json"),
+        check("recovery", "python3 shared/testing/chaos/recovery.py", *chaos, local, "shared/runtime/storage/*",
+              "shared/tools/ops/src/*", "services/projector/src/backup.rs", needs=("seaweedfs",)),
         check("frameworks", f"{CHECK}/frameworks.py", *agents, sdk, "deploy/demo/local-tools/*"),
         check("accounts", f"{CHECK}/accounts.py", *agents, local, "shared/runtime/auth/src/*",
               "services/console/src/*/accounts*", needs=("chromium",)),

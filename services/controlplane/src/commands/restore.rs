@@ -213,6 +213,7 @@ impl Run {
         if let Some((takeover, generation)) = takeover.zip(generation) {
             Box::pin(takeover.activate(&generation, broker)).await?;
         }
+        restore.release().await?;
         Ok(summary)
     }
 

@@ -24,6 +24,9 @@ pub enum CallError {
     Forbidden(String),
     #[error("{0}")]
     Client(String),
+    /// The broker refers to data in the storage, which cannot be read.
+    #[error("{0}")]
+    Storage(String),
     #[error("unexpected response: {0}")]
     UnexpectedResponse(String),
     #[error("JetStream error: {0}")]
@@ -52,6 +55,7 @@ impl CallError {
             | Self::NoResponders
             | Self::Reconnected
             | Self::ConsumerTerminated(_)
+            | Self::Storage(_)
             | Self::MessageNotFound => true,
             Self::Api(error) => {
                 matches!(error.code, 408 | 429 | 500 | 503) || error.err_code == NO_PEERS
@@ -68,6 +72,7 @@ impl CallError {
             | Self::Reconnected
             | Self::ConsumerTerminated(_)
             | Self::MessageNotFound
+            | Self::Storage(_)
             | Self::Forbidden(_)
             | Self::Client(_)
             | Self::UnexpectedResponse(_) => None,

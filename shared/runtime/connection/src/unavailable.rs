@@ -7,7 +7,7 @@ use crate::call_error::CallError;
 /// The broker did not complete a request in time. The outcome is unknown: for example, an append that fails with
 /// this error may still be stored.
 #[derive(Debug, thiserror::Error)]
-#[error("cannot {operation}: no usable response from the broker")]
+#[error("cannot {operation}{}", if self.is_storage_failure() { "" } else { ": no usable response from the broker" })]
 pub struct Unavailable {
     operation: String,
     permanent: bool,
@@ -36,6 +36,11 @@ impl Unavailable {
     /// Returns `true` if retrying cannot succeed until an operator intervenes.
     pub fn is_permanent(&self) -> bool {
         self.permanent
+    }
+
+    /// Returns `true` if the log's storage failed, and not the broker.
+    pub fn is_storage_failure(&self) -> bool {
+        matches!(self.source.downcast_ref(), Some(CallError::Storage(_)))
     }
 
     /// Returns `true` if the broker rejected a write because of the storage limit of a server or of the account.

@@ -147,8 +147,7 @@ where
         limits.drain_timeout = DRAIN_TIMEOUT;
     }
     let closed = CancellationToken::new();
-    let http_server = server::serve(listener, tls, routes, closed.clone(), limits);
-    let http_server = tokio::spawn(http_server);
+    let http_server = tokio::spawn(server::serve(listener, tls, routes, closed.clone(), limits));
 
     let task_result = tokio::select! {
         task_result = &mut task => task_result?,
@@ -216,6 +215,7 @@ async fn connect(service: Service, config: &mut Config) -> anyhow::Result<JetStr
     let journal = JetStreamJournal::connect(&options)
         .await
         .map_err(|error| anyhow::anyhow!(format_error_chain(&error)))?;
+    restore::apply_mark(&journal, config).await?;
     Ok(journal)
 }
 

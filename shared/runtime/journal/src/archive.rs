@@ -15,6 +15,11 @@
 //!
 //! * [`part`]: splits the events of a window into parts
 //! * [`seal`]: the list of a window's parts and a digest of its events
+//!
+//! Parts and seals are messages in the broker. A log that has a storage uses these instead:
+//!
+//! * [`segment`]: a file with the events of one window
+//! * [`index`]: the windows that contain each aggregate
 
 use std::time::Duration;
 
@@ -22,8 +27,10 @@ use contracts::position::StreamId;
 
 use crate::Unavailable;
 
+pub(crate) mod index;
 pub(crate) mod part;
 pub(crate) mod seal;
+pub(crate) mod segment;
 
 /// The subject prefixes of parts and seals.
 pub(crate) const PARTS_ROOT: &str = "cp.archive";

@@ -6,9 +6,11 @@
 //! * `journal`: one process's handle to the log
 //! * `append`: stores events individually (`publish`), in a group commit (`group`) or in a `pipeline`;
 //!   `append_start` tracks the age of an append, and `group_client` groups appends for other connections
-//! * `load`, `direct`, `archived`, `objects`: read live and archived histories, and large payloads
+//! * `load`, `direct`, `archived`, `archived_windows`, `objects`: read live and archived histories, and large payloads
 //! * `follow`, `consume`, `push_consumer`: stream readers and durable consumers
 //! * `archiver`: archives and purges old events; `servers`: server disk usage and versions
+//! * `tier`: whether the log has a storage; `storage_admin`: gives it one; `index`, `segments`: find and read events there
+//! * `shipper`, `recovery_point`, `cleaner`: the continuous backup
 //! * `inbox`: messages published for intake; `snapshot`: stream backups in files
 //! * `serve`, `external`, `worker_connections`: requests between services, callers and workers
 //! * `scheduled_timers`: scheduled timers; `legacy_budgets`: budget totals stored by older versions
@@ -21,8 +23,10 @@ mod access;
 mod append;
 mod append_start;
 mod archived;
+mod archived_windows;
 mod archiver;
 mod call;
+mod cleaner;
 mod connect;
 mod consume;
 mod direct;
@@ -36,6 +40,7 @@ mod headers;
 mod health;
 mod health_denial;
 mod inbox;
+mod index;
 mod inspect;
 mod journal;
 mod legacy_budgets;
@@ -49,14 +54,19 @@ mod pipeline;
 mod presence;
 mod publish;
 mod push_consumer;
+mod recovery_point;
 mod replies;
 mod scheduled_timers;
+mod segments;
 mod serve;
 mod servers;
 mod settings;
+mod shipper;
 mod skill_call;
 mod snapshot;
+mod storage_admin;
 mod suspend;
+mod tier;
 mod time;
 mod turns;
 mod versions;
@@ -82,6 +92,7 @@ use tokio::time::Instant;
 use self::call::{CallError, with_retries};
 pub use self::{
     archiver::{ArchiveProgress, Archiver, VerifiedRange, sealing::WindowSealer},
+    cleaner::Cleaner,
     connect::{ConnectError, SettingMismatch},
     group::{CommitGuard as CommitTurn, CommitOutcome},
     group_client::{GroupAppendOutcome, GroupCommitClient},
@@ -89,15 +100,19 @@ pub use self::{
     inspect::{BrokerInspector, UserAccess},
     journal::{JetStreamJournal, StreamSize},
     options::ConnectOptions,
+    recovery_point::BackupStatus,
     servers::{Server, ServerDetails},
     settings::{InstallOptions, InstallReport, install},
-    snapshot::{Consumer, Snapshot, SnapshotClient, SnapshotError, Stage},
+    shipper::Shipper,
+    snapshot::{Consumer, Recovery, RestoreMark, Snapshot, SnapshotClient, SnapshotError, Stage},
+    storage_admin::{StorageAdmin, Succession},
 };
 use crate::{
     Aggregates, Connection, Messaging, Objects, Streams, Timers, Unavailable,
     access::AccessLog,
     append::{AppendAllError, AppendError},
     delivery::{ConsumerSpec, Deliveries},
+    generation::{Fence, StorageError},
     health::HealthError,
     history::{LoadError, Page, ReadConsistency},
     layout::StreamCount,
@@ -143,6 +158,10 @@ impl Connection for JetStreamJournal {
 
     fn access_log(&self) -> Option<&dyn AccessLog> {
         Some(self)
+    }
+
+    async fn fence(&self) -> Result<Option<Fence>, StorageError> {
+        self.tier.fence(&self.link).await
     }
 
     async fn close(&self) {

@@ -9,6 +9,7 @@
 //! * [`delivery`], [`tail`]: durable consumption with acknowledgments, and live tailing without them
 //! * [`erased`], `stub`: the stubs that replace erased events
 //! * [`archive`]: long-term storage for events purged from the streams, read through the same interface
+//! * [`generation`]: the archive and the continuous backup in a directory or a bucket
 //! * [`timer`], [`object`], [`request`]: timers, large payloads and request-reply
 //! * [`turn`]: how a busy writer pauses so that another writer can append
 //! * [`inbox`]: messages queued in the broker for intake, and those that intake rejected
@@ -26,6 +27,7 @@ pub mod archive;
 pub mod broker;
 pub mod delivery;
 pub mod erased;
+pub mod generation;
 pub mod health;
 pub mod history;
 pub mod inbox;
@@ -121,6 +123,11 @@ pub trait Connection: Send + Sync {
     /// Returns the access log, or `None` if the implementation does not store one.
     fn access_log(&self) -> Option<&dyn AccessLog> {
         None
+    }
+
+    /// Returns the fence of a restore that has replaced this installation. Reads the storage, if there is one.
+    async fn fence(&self) -> Result<Option<generation::Fence>, generation::StorageError> {
+        Ok(None)
     }
 
     /// Flushes buffered messages and closes the connection.

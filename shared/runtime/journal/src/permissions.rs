@@ -59,7 +59,7 @@ use crate::{
     delivery::{Purpose, execution_consumers, log_consumers, name, name_for, triggering_events},
     inbox::inbox_subject,
     layout::{
-        ARCHIVE, INBOX, LEGACY_BUDGETS, OBJECTS, REJECTED, StreamCount, TIMERS, event_filter, inbox,
+        ARCHIVE, LEGACY_BUDGETS, OBJECTS, REJECTED, StreamCount, TIMERS, event_filter, inbox,
     },
     legacy_budgets::LEGACY_BUDGETS_ROOT,
     request::skill_subject,
@@ -339,8 +339,9 @@ pub fn installer(user: &str) -> Permissions {
             "$JS.SNAPSHOT.RESTORE.>".to_owned(),
             "$JS.API.CONSUMER.CREATE.*.*".to_owned(),
             "$JS.API.CONSUMER.RESET.*.*".to_owned(),
-            // Needed to replace the legacy shared inbox with one per workspace.
-            format!("$JS.API.STREAM.DELETE.{INBOX}"),
+            // Needed to replace the legacy shared inbox with one per workspace, and to repeat an interrupted restore.
+            // An update can already empty any stream, by lowering its limits.
+            "$JS.API.STREAM.DELETE.*".to_owned(),
             access::command_subject(AccessKind::Restore),
         ],
         subscribe: vec![format!("{}.>", inbox_prefix(user))],
@@ -348,23 +349,23 @@ pub fn installer(user: &str) -> Permissions {
     }
 }
 
+const SNAPSHOT_SUBJECTS: [&str; 5] = [
+    "$JS.API.STREAM.NAMES",
+    "$JS.API.STREAM.INFO.*",
+    "$JS.API.STREAM.SNAPSHOT.*",
+    "$JS.SNAPSHOT.ACK.>",
+    "$JS.API.CONSUMER.LIST.*",
+];
+
 /// Returns the permissions for backups: export streams and read consumer positions.
 pub fn backup(user: &str) -> Permissions {
-    let publish = [
-        "$JS.API.STREAM.NAMES",
-        "$JS.API.STREAM.INFO.*",
-        "$JS.API.STREAM.SNAPSHOT.*",
-        "$JS.SNAPSHOT.ACK.>",
-        "$JS.API.CONSUMER.LIST.*",
-        ACCOUNT_QUERY,
-        HEALTH_QUERY,
-    ];
+    let mut publish = SNAPSHOT_SUBJECTS.map(str::to_owned).to_vec();
+    publish.extend([ACCOUNT_QUERY, HEALTH_QUERY].map(str::to_owned));
+    publish.push(access::command_subject(AccessKind::Backup));
+    // Needed to count the windows in the storage.
+    publish.push(format!("$JS.API.STREAM.MSG.GET.{ARCHIVE}"));
     Permissions {
-        publish: publish
-            .map(str::to_owned)
-            .into_iter()
-            .chain([access::command_subject(AccessKind::Backup)])
-            .collect(),
+        publish,
         subscribe: vec![format!("{}.>", inbox_prefix(user))],
         ..Permissions::default()
     }
@@ -392,6 +393,11 @@ pub fn archiver(user: &str, streams: StreamCount) -> Permissions {
     let mut publish = read_subjects(streams);
     publish.extend(follow_subjects(streams));
     publish.extend([PARTS_ROOT, SEALS_ROOT].map(|root| format!("{root}.>")));
+    // Needed for the continuous backup, and to remove what has moved to the storage.
+    publish.extend(SNAPSHOT_SUBJECTS.map(str::to_owned));
+    publish.extend([ARCHIVE, OBJECTS].map(|stream| format!("$JS.API.STREAM.PURGE.{stream}")));
+    // Needed to find the running services before the storage changes.
+    publish.push(CONNECTIONS_QUERY.to_owned());
     // Needed to read storage usage and its limit.
     publish.push("$JS.API.INFO".to_owned());
     publish.extend([SERVERS_QUERY, HEALTH_QUERY].map(str::to_owned));

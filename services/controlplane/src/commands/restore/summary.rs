@@ -53,7 +53,7 @@ impl Run {
                     lines.extend(self.describe_original());
                     lines.extend(self.describe_losses(restored));
                 }
-                Purpose::Drill => lines.push("this is a drill: the original is unaffected, and the copy is on hold; start it without notifications, and delete it afterward".to_owned()),
+                Purpose::Drill => lines.push("this is a drill: the original is unaffected, and the copy is on hold and notifies nobody; delete it afterward".to_owned()),
                 Purpose::Erasure => {}
             }
             lines.extend_from_slice(&self.advice);

@@ -12,8 +12,8 @@ use testkit::nats::{NatsServer, ServerOptions};
 
 use super::{events_of, finish_review};
 use crate::{
-    cli::read_json,
-    world::{World, type_in},
+    cli::{read_json, run},
+    world::{World, command, type_in},
 };
 
 async fn archive_first_window(url: &str) {
@@ -32,7 +32,7 @@ async fn archive_first_window(url: &str) {
 }
 
 #[tokio::test]
-async fn a_full_backup_outlives_the_storage_of_its_log() {
+async fn a_full_backup_outlives_the_storage_and_a_killed_restore_can_be_repeated() {
     let original = NatsServer::start(ServerOptions::default()).await;
     let url = original.url();
     let options = InstallOptions {
@@ -76,6 +76,14 @@ async fn a_full_backup_outlives_the_storage_of_its_log() {
     type_in(&restore[..4])
         .exits(2)
         .stderr_has("needs a storage");
+    let killed = command(&restore)
+        .env("CONTROL_PLANE_FAILPOINT", "restore-loaded")
+        .env("CONTROL_PLANE_FAILPOINT_FILE", world.scratch("killed"))
+        .output();
+    assert_eq!(killed.unwrap().status.code(), None);
+    run(command(&["service", "executor"]).env("CONTROL_PLANE_NATS_URL", &url))
+        .exits(1)
+        .stderr_has("has not finished");
     type_in(&restore).exits(0);
     let other = world.scratch("other");
     type_in(&[&restore[..5], &[&other]].concat())

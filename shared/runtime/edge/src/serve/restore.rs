@@ -4,8 +4,13 @@ use std::{sync::Arc, time::Duration};
 
 use contracts::event::Service;
 use host::process::Host;
-use journal::format_error_chain;
+use journal::{
+    format_error_chain,
+    jetstream::{JetStreamJournal, RestoreMark},
+};
 use tokio::time::{sleep, timeout};
+
+use crate::config::Config;
 
 /// The interval between checks for a fence. A storage cannot announce a new file, so it must be polled.
 pub const FENCE_INTERVAL: Duration = Duration::from_secs(5);
@@ -15,6 +20,25 @@ const FIRST_CHECK_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The limit for later checks, which delay nothing.
 const CHECK_TIMEOUT: Duration = Duration::from_secs(15);
+
+/// Fails on a partly restored log. In a drill, removes the settings that lead to the original's recipients.
+pub(super) async fn apply_mark(
+    journal: &JetStreamJournal,
+    config: &mut Config,
+) -> anyhow::Result<()> {
+    match journal.restore_mark().await? {
+        Some(RestoreMark::Unfinished) => anyhow::bail!(
+            "the restore of this log has not finished: wait for `controlplane restore`, or run it again"
+        ),
+        Some(RestoreMark::Drill) => {
+            tracing::info!("this log is a drill: notifications and PostgreSQL are disabled");
+            config.notices_file = None;
+            config.postgres_url = None;
+        }
+        None => {}
+    }
+    Ok(())
+}
 
 /// Fails if a restore has replaced this installation, and otherwise stops the process as soon as one does.
 pub(super) async fn enforce_fence(host: &Arc<Host>) -> anyhow::Result<()> {

@@ -34,7 +34,7 @@ const PART_FRAME_BYTES: usize = 32;
 
 /// The subject token that replaces the workspace ID for messages that belong to no aggregate. It is not a valid
 /// workspace ID.
-const STRAYS: &str = "_stray";
+pub(crate) const STRAYS: &str = "_stray";
 
 #[derive(Serialize, Deserialize)]
 struct EncodedPart {
@@ -305,7 +305,7 @@ pub(crate) fn encode_events<'a>(events: impl Iterator<Item = &'a StoredMessage>)
     clippy::expect_used,
     reason = "encoding strings, numbers and bytes as MessagePack in memory cannot fail"
 )]
-pub(super) fn encode<T: Serialize>(value: &T) -> Vec<u8> {
+pub(crate) fn encode<T: Serialize>(value: &T) -> Vec<u8> {
     rmp_serde::to_vec_named(value).expect("encoding plain data in memory cannot fail")
 }
 

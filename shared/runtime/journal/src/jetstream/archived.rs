@@ -1,27 +1,28 @@
-//! Reads from the archive.
+//! Reads an aggregate's events from the archive, in the broker or in the storage.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet};
 
 use contracts::{
     position::{Position, StreamId},
     record::Head,
     subject::AggregateId,
 };
+use futures::FutureExt as _;
 use serde::Deserialize;
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::{
     call::{CallError, READ_TIMEOUT, with_retries},
-    direct::{BATCH_MAX, Batch, READ_BYTES_MAX},
+    direct::Batch,
     journal::JetStreamJournal,
     metadata::version_of,
+    segments::HistoryBlock,
 };
 use crate::{
     Unavailable,
     archive::{
-        Window,
+        index::IndexEntry,
         part::{PartIndex, decode_events},
-        seal::{Seal, Span},
     },
     history::{
         HistoryError, LoadError, PAGE_BYTES, PAGE_EVENTS_MAX, Page, check_after, check_head,
@@ -43,6 +44,27 @@ pub(super) enum ArchivedPage {
     NotArchived,
 }
 
+/// Where the archived events of an aggregate are.
+enum Parts {
+    InBroker(PartIndex),
+    InStorage(IndexEntry),
+}
+
+/// Consecutive archived events of an aggregate.
+enum Part {
+    Message(String),
+    Block(HistoryBlock),
+}
+
+impl Parts {
+    fn is_broken(&self) -> bool {
+        match self {
+            Self::InBroker(index) => index.is_broken(),
+            Self::InStorage(entry) => entry.versions.is_broken,
+        }
+    }
+}
+
 impl JetStreamJournal {
     /// Returns whether the aggregate exists. Checks the live stream first, because events are archived before they
     /// are purged.
@@ -52,7 +74,7 @@ impl JetStreamJournal {
         let live = aggregate.filter();
         let found = async {
             let is_live = !self.list_subjects(&name, &live).await?.is_empty();
-            Ok(is_live || is_archived(stream) && !self.list_parts(aggregate).await?.is_empty())
+            Ok(is_live || is_archived(stream) && self.list_parts(aggregate).await?.is_some())
         };
         let found: Result<bool, CallError> = found.await;
         found
@@ -60,10 +82,48 @@ impl JetStreamJournal {
     }
 
     /// Lists the archive parts that contain an aggregate's events, according to the archive's leader.
-    async fn list_parts(&self, aggregate: &AggregateId) -> Result<PartIndex, CallError> {
-        let filter = PartIndex::filter(aggregate);
-        let subjects = self.list_subjects(ARCHIVE, &filter).await?;
-        Ok(PartIndex::of(aggregate, &subjects))
+    async fn list_parts(&self, aggregate: &AggregateId) -> Result<Option<Parts>, CallError> {
+        if !self.tier.has_moved() {
+            let filter = PartIndex::filter(aggregate);
+            let subjects = self.list_subjects(ARCHIVE, &filter).await?;
+            // The broker's parts are purged after the move, so the list is complete if the move is still unfinished.
+            if !self.has_moved().await? {
+                let index = PartIndex::of(aggregate, &subjects);
+                return Ok((!index.is_empty()).then_some(Parts::InBroker(index)));
+            }
+        }
+        Ok(self.index_entry(aggregate).await?.map(Parts::InStorage))
+    }
+
+    /// Returns the part that contains `version`, or else the last one. Later parts may follow.
+    async fn parts_since(
+        &self,
+        aggregate: &AggregateId,
+        parts: &Parts,
+        version: u64,
+    ) -> Result<Vec<Part>, CallError> {
+        Ok(match parts {
+            Parts::InBroker(index) => index
+                .history_since(version)
+                .into_iter()
+                .map(Part::Message)
+                .collect(),
+            Parts::InStorage(entry) => {
+                let block = self.block_with(aggregate, entry, version).boxed().await?;
+                Vec::from_iter(block.map(Part::Block))
+            }
+        })
+    }
+
+    async fn read_part(
+        &self,
+        aggregate: &AggregateId,
+        part: Part,
+    ) -> Result<Vec<StoredMessage>, CallError> {
+        match part {
+            Part::Message(subject) => self.read_parts(&[subject]).await,
+            Part::Block(block) => Ok(self.read_block(aggregate, &block).boxed().await?),
+        }
     }
 
     /// Lists the subjects that match a filter, using the stream leader's index. No messages are read.
@@ -74,9 +134,14 @@ impl JetStreamJournal {
     ) -> Result<BTreeSet<String>, CallError> {
         #[derive(Deserialize)]
         struct Info {
+            config: Config,
             state: State,
             #[serde(default)]
             total: usize,
+        }
+        #[derive(Deserialize)]
+        struct Config {
+            metadata: Option<Value>,
         }
         #[derive(Deserialize)]
         struct State {
@@ -91,6 +156,9 @@ impl JetStreamJournal {
                 .link
                 .api_with_retries(&operation, &request, READ_TIMEOUT)
                 .await?;
+            if stream == ARCHIVE {
+                self.tier.observe(info.config.metadata.as_ref())?;
+            }
             let before = all.len();
             all.extend(info.state.subjects.into_keys());
             if all.len() >= info.total || all.len() == before {
@@ -104,17 +172,19 @@ impl JetStreamJournal {
         &self,
         aggregate: &AggregateId,
     ) -> Result<BTreeMap<u64, Raw>, CallError> {
-        let names = self.list_parts(aggregate).await?;
-        let mut archived = BTreeMap::new();
-        for subjects in names.all_subjects().chunks(PARTS_PER_REQUEST) {
-            let parts = self.read_parts(subjects).await?;
-            archived.extend(
-                parts
-                    .into_iter()
-                    .map(|stored| (stored.sequence, stored.raw)),
-            );
+        let mut events = Vec::new();
+        match self.list_parts(aggregate).await? {
+            None => {}
+            Some(Parts::InStorage(entry)) => {
+                events = self.stored_history(aggregate, &entry).boxed().await?;
+            }
+            Some(Parts::InBroker(index)) => {
+                for subjects in index.all_subjects().chunks(PARTS_PER_REQUEST) {
+                    events.extend(self.read_parts(subjects).await?);
+                }
+            }
         }
-        Ok(archived)
+        Ok(events.into_iter().map(|it| (it.sequence, it.raw)).collect())
     }
 
     /// Reads the events in the archive parts at `subjects`. The leader listed these subjects, so a missing part is
@@ -149,11 +219,13 @@ impl JetStreamJournal {
         &self,
         aggregate: &AggregateId,
     ) -> Result<Option<(u64, Raw)>, CallError> {
-        let names = self.list_parts(aggregate).await?;
-        let Some(last) = names.history().last() else {
+        let Some(parts) = self.list_parts(aggregate).await? else {
             return Ok(None);
         };
-        let events = self.read_parts(&[last]).await?;
+        let Some(last) = self.parts_since(aggregate, &parts, u64::MAX).await?.pop() else {
+            return Ok(None);
+        };
+        let events = self.read_part(aggregate, last).await?;
         Ok(events.into_iter().last().map(|it| (it.sequence, it.raw)))
     }
 
@@ -169,11 +241,10 @@ impl JetStreamJournal {
             aggregate: aggregate.clone(),
             fault,
         };
-        let names = self.list_parts(aggregate).await.map_err(unavailable)?;
-        if names.is_empty() {
+        let Some(parts) = self.list_parts(aggregate).await.map_err(unavailable)? else {
             return Ok(ArchivedPage::NotArchived);
-        }
-        if names.is_broken() {
+        };
+        if parts.is_broken() {
             // Load the whole history to get the error, because only a full load identifies the first corrupt
             // version.
             self.load_events(aggregate, crate::history::ReadConsistency::Confirmed)
@@ -183,8 +254,9 @@ impl JetStreamJournal {
         let mut entries = Vec::new();
         let mut bytes = 0;
         let mut before = None;
-        'parts: for subject in names.history_since(next_version) {
-            for stored in self.read_parts(&[subject]).await.map_err(unavailable)? {
+        let parts = self.parts_since(aggregate, &parts, next_version).await;
+        'parts: for part in parts.map_err(unavailable)? {
+            for stored in self.read_part(aggregate, part).await.map_err(unavailable)? {
                 let version = version_of(&stored.raw.subject);
                 let sequence = stored.sequence;
                 if version.is_some_and(|version| version < next_version) {
@@ -248,237 +320,6 @@ impl JetStreamJournal {
         }
         Ok(entries)
     }
-
-    /// Reads up to `max_events` events after a sequence, in order, from the live stream or the archive.
-    pub(super) async fn read_after(
-        &self,
-        stream: StreamId,
-        after: u64,
-        max_events: usize,
-    ) -> Result<Vec<Entry>, Unavailable> {
-        let found = self.read_live(stream, after, max_events).await?;
-        let first_sequence = found.first().map(|found| found.sequence);
-        let is_purged = first_sequence.is_some_and(|first| first > after + 1);
-        if is_purged && is_archived(stream) {
-            return self.read_archived(stream, after, max_events).await;
-        }
-        self.decode_batch(stream, found).await
-    }
-
-    /// Reads archived events after a purged sequence, up to the end of its window. The result is never empty.
-    pub(super) async fn read_archived(
-        &self,
-        stream: StreamId,
-        after: u64,
-        max_events: usize,
-    ) -> Result<Vec<Entry>, Unavailable> {
-        let mut reader = self.archived_window(stream, after).await?;
-        reader.next(self, max_events).await
-    }
-
-    /// Opens the archived window that follows a purged sequence.
-    pub(super) async fn archived_window(
-        &self,
-        stream: StreamId,
-        after: u64,
-    ) -> Result<ArchivedWindow, Unavailable> {
-        let window = self.window.window_of(after + 1);
-        let seal = match self.read_seal(stream, window).await {
-            Ok(Some(seal)) => seal,
-            Ok(None) => {
-                let first = window.first;
-                let last = window.last;
-                let reason =
-                    format!("sequences {first} to {last} were purged without being sealed");
-                return Err(archive_read_error(
-                    stream,
-                    after,
-                    CallError::UnexpectedResponse(reason),
-                ));
-            }
-            Err(error) => return Err(archive_read_error(stream, after, error)),
-        };
-        let spans = seal.parts.into_iter().filter(|span| span.last > after);
-        let spans: VecDeque<Span> = spans.collect();
-        Ok(ArchivedWindow {
-            stream,
-            last: window.last,
-            cursor: after,
-            parts: PartFetcher::new(&spans),
-            spans,
-            buffered: BTreeMap::new(),
-        })
-    }
-
-    /// Reads the window's [`Seal`] from any replica, falling back to the leader if the replica does not have it.
-    pub(super) async fn read_seal(
-        &self,
-        stream: StreamId,
-        window: Window,
-    ) -> Result<Option<Seal>, CallError> {
-        let subject = Seal::subject(stream, window);
-        let replica_result = self.newest(ARCHIVE, std::slice::from_ref(&subject)).await?;
-        let replica_result = match replica_result {
-            Batch::Messages { messages, .. } => messages.into_iter().next(),
-            Batch::TooMany => None,
-        };
-        match replica_result {
-            Some(found) => decode_seal(&found.raw.payload, stream, window).map(Some),
-            None => self.read_leader_seal(stream, window).await,
-        }
-    }
-
-    pub(super) async fn read_leader_seal(
-        &self,
-        stream: StreamId,
-        window: Window,
-    ) -> Result<Option<Seal>, CallError> {
-        let subject = Seal::subject(stream, window);
-        let found = with_retries(READ_TIMEOUT, || self.last_message(ARCHIVE, &subject)).await?;
-        found
-            .map(|(_, raw)| decode_seal(&raw.payload, stream, window))
-            .transpose()
-    }
-
-    /// Reads one archive part from the leader, by its sequence in the archive stream.
-    async fn read_leader_part(&self, at: u64) -> Result<Raw, CallError> {
-        let request = json!({ "seq": at });
-        let found = with_retries(READ_TIMEOUT, || self.leader_message(ARCHIVE, &request)).await?;
-        let found =
-            found.ok_or_else(|| CallError::UnexpectedResponse(format!("part {at} is missing")))?;
-        Ok(found.raw)
-    }
-}
-
-/// A reader for an archived window, starting at a given sequence. The sequence ranges of archive parts overlap, so
-/// events that are read early are buffered until they are next in order.
-pub(super) struct ArchivedWindow {
-    stream: StreamId,
-    last: u64,
-    /// The last sequence returned, or initially the sequence to start after.
-    cursor: u64,
-    /// The parts that have not been read yet.
-    spans: VecDeque<Span>,
-    parts: PartFetcher,
-    /// Events that have been read but not yet returned.
-    buffered: BTreeMap<u64, StoredMessage>,
-}
-
-impl ArchivedWindow {
-    /// Returns `true` if all events of the window have been returned.
-    pub fn is_at_end(&self) -> bool {
-        self.cursor >= self.last
-    }
-
-    /// Returns the next events. The result is never empty before the end of the window.
-    pub async fn next(
-        &mut self,
-        journal: &JetStreamJournal,
-        max_events: usize,
-    ) -> Result<Vec<Entry>, Unavailable> {
-        let stream = self.stream;
-        let after = self.cursor;
-        let stored = self.next_messages(journal, max_events.max(1)).await;
-        let stored = stored.map_err(|error| archive_read_error(stream, after, error))?;
-        let Some(last) = stored.last() else {
-            let reason =
-                CallError::UnexpectedResponse(format!("the window ends at sequence {after}"));
-            return Err(archive_read_error(stream, after, reason));
-        };
-        self.cursor = last.sequence;
-        journal.decode_batch(stream, stored).await
-    }
-
-    async fn next_messages(
-        &mut self,
-        journal: &JetStreamJournal,
-        max_events: usize,
-    ) -> Result<Vec<StoredMessage>, CallError> {
-        let mut stored = Vec::new();
-        let mut bytes = 0;
-        loop {
-            // Only events before the first sequence of the next unread part can be returned in order.
-            let buffered_until = self.spans.front().map_or(u64::MAX, |span| span.first);
-            while stored.len() < max_events
-                && bytes < READ_BYTES_MAX
-                && let Some(next) = self.buffered.first_entry()
-                && *next.key() < buffered_until
-            {
-                let next = next.remove();
-                bytes += next.raw.bytes();
-                stored.push(next);
-            }
-            if stored.len() >= max_events || bytes >= READ_BYTES_MAX {
-                return Ok(stored);
-            }
-            let Some(span) = self.spans.front().copied() else {
-                return Ok(stored);
-            };
-            let events = decode_part(&self.parts.fetch(journal, span).await?)?;
-            self.spans.pop_front();
-            let reached = self.cursor;
-            let events = events.into_iter().filter(|it| it.sequence > reached);
-            self.buffered.extend(events.map(|it| (it.sequence, it)));
-        }
-    }
-}
-
-fn archive_read_error(stream: StreamId, after: u64, error: CallError) -> Unavailable {
-    let is_permanent = !error.is_transient();
-    let operation = format!(
-        "read the archive of `{}` after sequence {after}",
-        stream.name()
-    );
-    Unavailable::new(operation, error).permanent(is_permanent)
-}
-
-/// Fetches the stored parts of a window. Parts are usually adjacent, so one request returns several. Any replica
-/// may respond, because replicas contain only what the leader has acknowledged. Parts that the replica does not
-/// have yet are fetched from the leader.
-pub(super) struct PartFetcher {
-    wanted: BTreeSet<u64>,
-    found: BTreeMap<u64, Raw>,
-}
-
-impl PartFetcher {
-    pub fn new<'a>(spans: impl IntoIterator<Item = &'a Span>) -> Self {
-        Self {
-            wanted: spans
-                .into_iter()
-                .map(|span| span.archive_sequence)
-                .collect(),
-            found: BTreeMap::new(),
-        }
-    }
-
-    pub async fn fetch(
-        &mut self,
-        journal: &JetStreamJournal,
-        span: Span,
-    ) -> Result<Raw, CallError> {
-        if let Some(part) = self.found.remove(&span.archive_sequence) {
-            return Ok(part);
-        }
-        let request = json!({
-            "seq": span.archive_sequence,
-            "batch": self.wanted.len().clamp(1, BATCH_MAX),
-            "max_bytes": READ_BYTES_MAX / 2,
-        });
-        let response = with_retries(READ_TIMEOUT, || {
-            journal.direct_get(ARCHIVE, request.clone())
-        })
-        .await?;
-        if let Batch::Messages { messages, .. } = response {
-            let wanted = messages
-                .into_iter()
-                .filter(|it| self.wanted.remove(&it.sequence));
-            self.found.extend(wanted.map(|it| (it.sequence, it.raw)));
-        }
-        match self.found.remove(&span.archive_sequence) {
-            Some(part) => Ok(part),
-            None => journal.read_leader_part(span.archive_sequence).await,
-        }
-    }
 }
 
 /// Decodes the events of a part.
@@ -510,11 +351,4 @@ pub(super) fn merge_history(
 fn decode(subject: &str, payload: &[u8]) -> Result<Vec<StoredMessage>, CallError> {
     decode_events(payload)
         .map_err(|error| CallError::UnexpectedResponse(format!("`{subject}`: {error}")))
-}
-
-fn decode_seal(payload: &[u8], stream: StreamId, window: Window) -> Result<Seal, CallError> {
-    Seal::from_bytes(payload, stream, window).map_err(|error| {
-        let subject = Seal::subject(stream, window);
-        CallError::UnexpectedResponse(format!("`{subject}`: {error}"))
-    })
 }

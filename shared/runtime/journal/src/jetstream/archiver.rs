@@ -1,7 +1,9 @@
 //! Writes the archive and purges archived events from the streams. Every stage is idempotent and may run
 //! concurrently in several archivers, because a repeated write finds identical data already stored.
 
+mod migration;
 pub mod sealing;
+mod storing;
 
 use std::{
     collections::BTreeMap,
@@ -11,10 +13,11 @@ use std::{
 
 use contracts::{canonical::Digest, position::StreamId};
 use serde::Deserialize;
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::{
-    archived::{PartFetcher, decode_part},
+    archived::decode_part,
+    archived_windows::PartFetcher,
     call::{CallError, READ_TIMEOUT, with_retries},
     connect::ConnectError,
     journal::{JetStreamJournal, LiveRange},
@@ -35,7 +38,7 @@ use crate::{
 
 /// Archives the events of one log and purges them from its streams.
 pub struct Archiver {
-    journal: JetStreamJournal,
+    pub(super) journal: JetStreamJournal,
     live: LiveWindow,
     /// The durable consumers that must acknowledge an event before it is purged.
     consumers: Vec<String>,
@@ -43,6 +46,8 @@ pub struct Archiver {
     reader: Mutex<Option<StreamReader>>,
     /// Windows that this archiver has sealed but not yet verified.
     sealed: Mutex<BTreeMap<(StreamId, u64), Arc<SealedWindow>>>,
+    /// Held during a migration, for which both archiving and the backup wait.
+    migrating: tokio::sync::Mutex<()>,
 }
 
 /// The digests that this archiver recorded while archiving a window. Verification compares the archive against
@@ -71,6 +76,8 @@ pub struct ArchiveProgress {
     pub last: u64,
     /// The number of consecutive archived windows, counting from window 0.
     pub sealed: u64,
+    /// Whether windows are archived with [`Archiver::store`] instead of [`Archiver::open`].
+    pub has_storage: bool,
 }
 
 /// A range of consecutive windows that are verified to be fully archived.
@@ -133,6 +140,7 @@ impl Archiver {
             consumers,
             reader: Mutex::default(),
             sealed: Mutex::default(),
+            migrating: tokio::sync::Mutex::default(),
         })
     }
 
@@ -160,7 +168,7 @@ impl Archiver {
         struct Limits {
             max_storage: i64,
         }
-        let empty_request = serde_json::Value::Null;
+        let empty_request = Value::Null;
         let info = self
             .journal
             .link
@@ -185,18 +193,27 @@ impl Archiver {
             first_seq,
             last_seq,
         } = self.journal.live_range(stream).await?;
-        let filter = Seal::filter(stream);
-        // Seals are written in window order, so the newest one determines the count.
-        let newest = with_retries(READ_TIMEOUT, || self.journal.last_message(ARCHIVE, &filter));
-        let newest = newest
-            .await
-            .map_err(|error| maintenance_error(stream, error))?;
-        let newest = newest.and_then(|(_, raw)| Seal::index_of(&raw.subject));
+        let has_storage = self.journal.binding().await?.is_some();
+        let sealed = if has_storage {
+            self.journal.indexed_windows(stream).await
+        } else {
+            self.windows_in_broker(stream).await
+        };
         Ok(ArchiveProgress {
             first: first_seq.max(1),
             last: last_seq,
-            sealed: newest.map_or(0, |index| index + 1),
+            sealed: sealed.map_err(|error| maintenance_error(stream, error))?,
+            has_storage,
         })
+    }
+
+    async fn windows_in_broker(&self, stream: StreamId) -> Result<u64, CallError> {
+        let filter = Seal::filter(stream);
+        // Seals are written in window order, so the newest one determines the count.
+        let newest =
+            with_retries(READ_TIMEOUT, || self.journal.last_message(ARCHIVE, &filter)).await?;
+        let newest = newest.and_then(|(_, raw)| Seal::index_of(&raw.subject));
+        Ok(newest.map_or(0, |index| index + 1))
     }
 
     /// Returns the index of the first window that has not been completely purged.
@@ -304,6 +321,9 @@ impl Archiver {
         stream: StreamId,
         index: u64,
     ) -> Result<VerifiedRange, ArchiveError> {
+        if self.journal.tier.is_bound() {
+            return self.store(stream, index).await;
+        }
         let window = self.journal.window.window(index);
         let epoch = self.journal.link.epoch();
         let mismatch = |reason: String| ArchiveError::Mismatch {
@@ -428,10 +448,6 @@ impl Archiver {
 
     /// Purges exactly the windows in `verified`. Earlier windows must already be purged.
     pub async fn purge(&self, verified: VerifiedRange) -> Result<PurgeOutcome, ArchiveError> {
-        #[derive(Deserialize)]
-        struct Done {
-            success: bool,
-        }
         let VerifiedRange {
             stream,
             first,
@@ -455,23 +471,40 @@ impl Archiver {
                 doing: "purged",
             });
         }
+        if self.journal.tier.is_bound() {
+            self.purge_objects(stream, first.index..window.index + 1)
+                .await?;
+        }
         // The purge keeps this sequence and everything after it.
         let request = json!({ "seq": window.last + 1 });
-        let operation = format!("STREAM.PURGE.{}", stream.name());
-        let done: Result<Done, _> = self
+        self.purge_stream(&stream.name(), request).await?;
+        self.evict_digests(stream, window.index);
+        Ok(PurgeOutcome::UpTo(window.last))
+    }
+
+    pub(super) async fn purge_stream(
+        &self,
+        stream: &str,
+        request: Value,
+    ) -> Result<(), Unavailable> {
+        #[derive(Deserialize)]
+        struct Done {
+            success: bool,
+        }
+        let operation = format!("STREAM.PURGE.{stream}");
+        let doing = format!("purge `{stream}`");
+        match self
             .journal
             .link
             .api_with_retries(&operation, &request, READ_TIMEOUT)
-            .await;
-        match done {
-            Ok(Done { success: true }) => {
-                self.evict_digests(stream, window.index);
-                Ok(PurgeOutcome::UpTo(window.last))
-            }
-            Ok(Done { success: false }) => {
-                Err(purge_error(stream, "the broker reported that the purge failed").into())
-            }
-            Err(error) => Err(purge_error(stream, error).into()),
+            .await
+        {
+            Ok(Done { success: true }) => Ok(()),
+            Ok(Done { success: false }) => Err(Unavailable::new(
+                doing,
+                "the broker reported that the purge failed",
+            )),
+            Err(error) => Err(Unavailable::new(doing, error)),
         }
     }
 
@@ -517,11 +550,4 @@ fn maintenance_error(stream: StreamId, error: CallError) -> ArchiveError {
     Unavailable::new(operation, error)
         .permanent(is_permanent)
         .into()
-}
-
-fn purge_error(
-    stream: StreamId,
-    source: impl Into<Box<dyn std::error::Error + Send + Sync>>,
-) -> Unavailable {
-    Unavailable::new(format!("purge `{}`", stream.name()), source)
 }

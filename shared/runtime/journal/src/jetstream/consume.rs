@@ -162,6 +162,7 @@ impl JetStreamJournal {
             time: Arc::clone(&self.time),
             external: Arc::clone(&self.external),
             missing_consumers: self.missing_consumers.clone(),
+            tier: Arc::clone(&self.tier),
         }
     }
 

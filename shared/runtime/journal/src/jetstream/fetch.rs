@@ -6,11 +6,12 @@ use std::{
 };
 
 use contracts::position::{Position, StreamId};
-use futures::{StreamExt as _, TryStreamExt as _, stream};
+use futures::{FutureExt as _, StreamExt as _, TryStreamExt as _, stream};
 use serde_json::json;
 
 use super::{
-    archived::{PartFetcher, decode_part, is_archived},
+    archived::{decode_part, is_archived},
+    archived_windows::PartFetcher,
     call::{CallError, READ_TIMEOUT, with_retries},
     direct::{BATCH_MAX, Batch},
     journal::JetStreamJournal,
@@ -126,6 +127,17 @@ impl JetStreamJournal {
         stream: StreamId,
         messages: &mut Messages,
     ) -> Result<(), CallError> {
+        if messages.missing.is_empty() {
+            return Ok(());
+        }
+        if self.has_moved_now().await? {
+            let found = self
+                .stored_sequences(stream, &messages.missing)
+                .boxed()
+                .await?;
+            messages.add(found);
+            return Ok(());
+        }
         let mut from = 0;
         while let Some(&sequence) = messages.missing.range(from..).next() {
             let window = self.window.window_of(sequence);

@@ -121,6 +121,10 @@ impl JetStreamJournal {
                 end,
             });
         }
+        if filters.is_empty() && after + 1 < first_seq {
+            let opened = self.stored_archive().boxed().await;
+            opened.map_err(|error| Unavailable::new("read the archive", CallError::from(error)))?;
+        }
         match PushConsumer::start(&self.link, stream, after, filters).await {
             Ok(first) => Ok((first_seq, Some(first))),
             Err(error @ CallError::Forbidden(_)) => {
@@ -304,7 +308,7 @@ impl Follower {
             return Ok(());
         }
         while self.cursor + 1 < self.live_from {
-            let window = self.journal.archived_window(self.stream, self.cursor);
+            let window = self.journal.archived_window(self.stream, self.cursor, None);
             let mut window = window.await.map_err(|error| client_error(&error))?;
             while !window.is_at_end() {
                 let entries = window.next(&self.journal, BATCH_MESSAGES_MAX).await;

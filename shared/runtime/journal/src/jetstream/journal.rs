@@ -16,6 +16,7 @@ use super::{
     missing_consumers::MissingConsumers,
     options::ConnectOptions,
     settings::{self, LogProperties},
+    tier::Tier,
     time::BrokerTime,
 };
 use crate::{Unavailable, archive::WindowSize, broker::Durability, layout::StreamCount};
@@ -40,6 +41,7 @@ pub struct JetStreamJournal {
     pub(super) time: Arc<BrokerTime>,
     pub(super) external: Arc<ExternalConnection>,
     pub(super) missing_consumers: MissingConsumers,
+    pub(super) tier: Arc<Tier>,
 }
 
 impl JetStreamJournal {
@@ -79,6 +81,7 @@ impl JetStreamJournal {
             time: Arc::default(),
             external: Arc::new(ExternalConnection::new(options)),
             missing_consumers: MissingConsumers::default(),
+            tier: Arc::default(),
         })
     }
 }

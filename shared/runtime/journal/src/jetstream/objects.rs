@@ -3,9 +3,10 @@
 
 use bytes::{Bytes, BytesMut};
 use contracts::canonical::Digest;
+use futures::FutureExt as _;
 
 use super::{
-    call::{READ_TIMEOUT, with_retries},
+    call::{CallError, READ_TIMEOUT, with_retries},
     direct::Batch,
     journal::JetStreamJournal,
     publish::{SUBJECT_FULL, publish},
@@ -42,7 +43,24 @@ impl JetStreamJournal {
         Ok(digest)
     }
 
+    /// Reads from the broker and then from the storage, because an object is stored there before it is purged.
     pub(super) async fn get(&self, digest: &Digest) -> Result<Bytes, ObjectError> {
+        match self.get_from_broker(digest).await {
+            Err(error @ (ObjectError::Missing(_) | ObjectError::Corrupt(_))) => {
+                self.get_from_storage(digest).boxed().await?.ok_or(error)
+            }
+            found => found,
+        }
+    }
+
+    async fn get_from_storage(&self, digest: &Digest) -> Result<Option<Bytes>, CallError> {
+        if !self.has_moved_now().await? {
+            return Ok(None);
+        }
+        Ok(self.tier.generation().await?.object(digest).await?)
+    }
+
+    pub(super) async fn get_from_broker(&self, digest: &Digest) -> Result<Bytes, ObjectError> {
         let nearest = self.read_replica_pieces(digest).await?;
         if Digest::of(&nearest) == *digest {
             return Ok(nearest);
@@ -103,4 +121,8 @@ impl JetStreamJournal {
 /// Returns the subject of a piece. The index is padded to four digits so that subjects sort in piece order.
 fn piece_subject(digest: &Digest, index: usize) -> String {
     format!("cp.object.{digest}.{index:04}")
+}
+
+pub(super) fn pieces_filter(digest: &Digest) -> String {
+    format!("cp.object.{digest}.*")
 }

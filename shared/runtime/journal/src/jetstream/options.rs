@@ -43,7 +43,8 @@ impl ConnectOptions {
             user: self.user.clone(),
             password: self.password.clone(),
             tls: self.tls.clone(),
-            name: self.name.clone(),
+            // Releases that cannot read a storage sent only the name.
+            name: format!("{} {}", self.name, env!("CARGO_PKG_VERSION")),
             inbox_prefix: self.inbox_prefix.clone(),
         }
     }

@@ -43,6 +43,13 @@ struct Server {
 #[derive(Deserialize)]
 struct Connections {
     num_connections: u64,
+    #[serde(rename = "connections")]
+    clients: Option<Vec<Client>>,
+}
+
+#[derive(Deserialize)]
+struct Client {
+    name: Option<String>,
 }
 
 #[derive(Deserialize)]
@@ -104,6 +111,27 @@ async fn connections(link: &Link, service: Service) -> Option<u64> {
 
 /// Counts the connections that subscribe to a subject. Stops waiting for further servers once there are `enough`.
 pub(super) async fn count_subscribers(link: &Link, subject: &str, enough: u64) -> Option<u64> {
+    query_subscribers(link, subject, enough, |_| {}).await
+}
+
+/// Lists the connected services, and whether each has a process of a release that cannot read a storage.
+pub(super) async fn running_services(link: &Link) -> BTreeMap<Service, bool> {
+    let queries = Service::ALL.into_iter().map(async |service| {
+        let inbox_filter = format!("{}.>", inbox_prefix(service.as_str()));
+        let mut is_outdated = false;
+        let visit = |it: Client| is_outdated |= it.name.as_deref() == Some(service.as_str());
+        let count = query_subscribers(link, &inbox_filter, u64::MAX, visit).await?;
+        (count > 0).then_some((service, is_outdated))
+    });
+    join_all(queries).await.into_iter().flatten().collect()
+}
+
+async fn query_subscribers(
+    link: &Link,
+    subject: &str,
+    enough: u64,
+    mut visit: impl FnMut(Client),
+) -> Option<u64> {
     let query: Value = json!({ "filter_subject": subject, "limit": CONNECTIONS_MAX });
     let mut responses = link.reserve_reply().await.ok()?;
     let reply_subject = Some(responses.subject.clone());
@@ -124,6 +152,9 @@ pub(super) async fn count_subscribers(link: &Link, subject: &str, enough: u64) -
             continue;
         };
         *connections.get_or_insert(0) += report.data.num_connections;
+        for client in report.data.clients.into_iter().flatten() {
+            visit(client);
+        }
         if report.server.cluster.is_none() || connections >= Some(enough) {
             break;
         }

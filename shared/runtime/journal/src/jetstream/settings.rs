@@ -18,6 +18,7 @@ use serde_json::{Map, Value, json};
 use self::streams::{
     StreamDefinition, access_stream, all_streams, inbox_stream, is_republished, with_republish,
 };
+pub(super) use self::streams::{binding_of, set_binding};
 use super::{
     call::{CallError, with_retries},
     connect::{ConnectError, SettingMismatch, open},
@@ -28,6 +29,7 @@ use super::{
 };
 use crate::{
     archive::WindowSize,
+    generation::Binding,
     layout::{ARCHIVE, INBOX, StreamCount},
     permissions::ACCOUNT_QUERY,
 };
@@ -157,6 +159,16 @@ pub async fn install(
     } else {
         Err(ConnectError::Settings(differences))
     }
+}
+
+/// Records the log's storage in the broker.
+pub(super) async fn bind(link: &Link, binding: &Binding) -> Result<(), ConnectError> {
+    let missing = || ConnectError::Missing {
+        stream: ARCHIVE.to_owned(),
+    };
+    let mut settings = find(link, ARCHIVE).await?.ok_or_else(missing)?;
+    set_binding(&mut settings, Some(binding));
+    send(link, "UPDATE", ARCHIVE, settings).await
 }
 
 /// Creates the access log's stream, with as many replicas as the catalog, unless it exists.

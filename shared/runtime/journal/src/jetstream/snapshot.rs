@@ -5,11 +5,15 @@
 //!
 //! * `copy`: copies streams directly to another broker
 //! * `filter`: searches or rewrites a snapshot; `format`: its encoding; `redaction`: the changes of an erasure
-//! * `restore`: creates streams from snapshots
+//! * `restore`: creates streams from snapshots; `mark`: identifies an unfinished restore or a drill
+//! * `queues`: the snapshots of the continuous backup; `recovery`: creates streams from that backup
 
 mod copy;
 mod filter;
 mod format;
+mod mark;
+mod queues;
+mod recovery;
 mod redaction;
 mod restore;
 
@@ -26,17 +30,22 @@ use tokio::{
     time::timeout,
 };
 
+pub use self::{mark::RestoreMark, recovery::Recovery};
 use super::{
     access,
     call::{CallError, READ_TIMEOUT, parse_response, with_retries},
     connect::{ConnectError, open},
     link::Link,
     options::ConnectOptions,
-    settings::{INSUFFICIENT_STORAGE, ensure_access_log},
+    settings::{INSUFFICIENT_STORAGE, binding_of, ensure_access_log, set_binding},
 };
-use crate::erased::Redaction;
 use crate::layout::{
     ACCESS, ARCHIVE, INBOX, LEGACY_BUDGETS, OBJECTS, REJECTED, StreamCount, TIMERS,
+};
+use crate::{
+    Unavailable,
+    erased::Redaction,
+    generation::{Binding, StorageError},
 };
 
 /// The oldest broker version that fixes a snapshot's last sequence at the start of the export. Older versions copy
@@ -78,6 +87,12 @@ pub enum SnapshotError {
     Changed { stream: String },
     #[error(transparent)]
     File(#[from] io::Error),
+}
+
+impl From<SnapshotError> for StorageError {
+    fn from(error: SnapshotError) -> Self {
+        Unavailable::new("copy a stream", error).into()
+    }
 }
 
 /// A stream's position in the export order of an online backup.
@@ -174,6 +189,18 @@ impl Snapshot {
         self
     }
 
+    /// Removes and returns the log's storage, which the archive's stream names. A restored log must not write to the
+    /// generation of the original.
+    pub fn take_binding(&mut self) -> Result<Option<Binding>, StorageError> {
+        let binding = binding_of(self.config.get("metadata"))?;
+        if binding.is_some()
+            && let Value::Object(config) = &mut self.config
+        {
+            set_binding(config, None);
+        }
+        Ok(binding)
+    }
+
     /// Returns `true` if the stream name is valid for a control plane stream.
     pub fn has_valid_name(&self) -> bool {
         let is_allowed =
@@ -190,11 +217,14 @@ pub struct SnapshotClient {
 
 impl SnapshotClient {
     pub async fn open(options: &ConnectOptions) -> Result<Self, ConnectError> {
-        let link = open(options).await?;
-        Ok(Self {
+        Ok(Self::on(open(options).await?))
+    }
+
+    pub(super) fn on(link: Link) -> Self {
+        Self {
             link,
             redaction: None,
-        })
+        }
     }
 
     /// Fails if the broker has streams that it cannot open, which [`Self::streams`] omits.

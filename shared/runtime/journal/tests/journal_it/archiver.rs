@@ -39,7 +39,7 @@ use crate::{
 
 pub const STREAM: StreamId = StreamId::Log(0);
 
-fn url(world: &World) -> String {
+pub fn url(world: &World) -> String {
     match world {
         World::Memory(_) => panic!("this test requires a broker"),
         World::One { server, .. } => server.url(),
@@ -52,7 +52,7 @@ pub async fn archiver_of(world: &World) -> Archiver {
 }
 
 /// Sends a request to the broker's API directly, without going through a service.
-async fn api(world: &World, operation: &str, body: Value) -> Value {
+pub async fn api(world: &World, operation: &str, body: Value) -> Value {
     let client = world.raw_client().await.unwrap();
     request(&client, &format!("$JS.API.{operation}"), body.to_string()).await
 }
@@ -91,7 +91,7 @@ pub async fn written(world: &World, windows: u64) -> Vec<(AggregateId, Vec<Posit
     all
 }
 
-async fn assert_complete(journal: &dyn Journal, all: &[(AggregateId, Vec<Position>)]) {
+pub async fn assert_complete(journal: &dyn Journal, all: &[(AggregateId, Vec<Position>)]) {
     for (aggregate, positions) in all {
         assert_eq!(load_positions(journal, aggregate).await, *positions);
     }

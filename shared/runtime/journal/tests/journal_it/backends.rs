@@ -183,8 +183,12 @@ async fn archive(url: &str, count: StreamCount, stream: StreamId) -> u64 {
         .unwrap()
         == SealDue::Now
     {
-        let sealing = archiver.open(stream, progress.sealed).await.unwrap();
-        sealing.seal().await.unwrap();
+        if progress.has_storage {
+            archiver.store(stream, progress.sealed).await.unwrap();
+        } else {
+            let sealing = archiver.open(stream, progress.sealed).await.unwrap();
+            sealing.seal().await.unwrap();
+        }
         progress.sealed += 1;
     }
     for index in archiver.first_live(&progress)..progress.sealed {

@@ -375,7 +375,7 @@ async fn an_archiver_can_archive_but_not_write_events() {
     }
     let mut intruder = guest(&server, "archiver").await;
     let forbidden = [
-        "$JS.API.STREAM.PURGE.CONTROL_PLANE_ARCHIVE",
+        "$JS.API.STREAM.UPDATE.CONTROL_PLANE_ARCHIVE",
         "$JS.API.STREAM.PURGE.CONTROL_PLANE_CATALOGUE",
         "$JS.API.STREAM.PURGE.CONTROL_PLANE_TIMERS",
         "$JS.API.STREAM.UPDATE.CONTROL_PLANE_00",

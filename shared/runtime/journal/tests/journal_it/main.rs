@@ -30,8 +30,10 @@ mod links;
 mod placing;
 mod samples;
 mod servers;
+mod shipping;
 mod starting;
 mod stored;
+mod storing;
 mod tiers;
 
 // Private modules are included here, because the library has no test binary of its own.

@@ -1,6 +1,6 @@
 //! Metrics of the projector's archive.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, time::Duration};
 
 use contracts::position::StreamId;
 use journal::jetstream::Server;
@@ -24,6 +24,8 @@ pub struct ArchiveMetrics {
     sealed: Family<OfArchived, Gauge>,
     purged: Family<OfArchived, Gauge>,
     failing: Gauge,
+    backup_enabled: Gauge,
+    backup_lag: Gauge,
     store: Gauge,
     store_max: Gauge,
     server_can_store: Family<OfServer, Gauge>,
@@ -55,6 +57,16 @@ impl ArchiveMetrics {
             "1 if the last attempt to archive a stream failed; see the process log for the reason. Nothing \
              is purged until archiving succeeds",
             &self.failing,
+        );
+        registry.plain(
+            "backup_enabled",
+            "1 once this projector has completed a continuous backup to the storage",
+            &self.backup_enabled,
+        );
+        registry.plain(
+            "backup_lag_seconds",
+            "How long this projector has been trying to back up the newest events",
+            &self.backup_lag,
         );
         registry.plain(
             "broker_store_bytes",
@@ -99,6 +111,15 @@ impl ArchiveMetrics {
 
     pub fn set_failing(&self, failing: bool) {
         self.failing.set(i64::from(failing));
+    }
+
+    pub fn set_backup_enabled(&self, is_enabled: bool) {
+        self.backup_enabled.set(i64::from(is_enabled));
+    }
+
+    pub fn set_backup_lag(&self, lag: Duration) {
+        self.backup_lag
+            .set(i64::try_from(lag.as_secs()).unwrap_or(i64::MAX));
     }
 
     pub fn set_storage(&self, bytes: u64, max: Option<u64>) {

@@ -7,7 +7,8 @@ use contracts::{
 use edge::config::archive;
 use host::failpoint;
 use journal::{
-    jetstream::{SnapshotClient, Stage},
+    format_error_chain,
+    jetstream::{RestoreMark, SnapshotClient, Stage},
     permissions::OPERATOR,
 };
 use replay::{Report, report::LISTED_MAX};
@@ -81,7 +82,7 @@ pub struct RestoreSummary {
 }
 
 impl Restore<'_> {
-    /// Checks the passwords, and that the broker is empty.
+    /// Checks the passwords, and that the broker is empty. Removes what an interrupted restore has left.
     pub async fn prepare(&self, has_storage: bool) -> Result<(), Failure> {
         let mut users = vec![OPERATOR, Service::Intake.as_str()];
         users.extend(has_storage.then_some(archive::USER));
@@ -97,6 +98,12 @@ impl Restore<'_> {
             .require_readable_store()
             .await
             .map_err(connection_error)?;
+        client.discard_unfinished_restore().await.map_err(|error| {
+            Failure::Unsuccessful(format!(
+                "cannot remove the streams of an interrupted restore ({}): restore into an empty broker",
+                format_error_chain(&error)
+            ))
+        })?;
         if let Some(stream) = client.streams().await.map_err(snapshot_error)?.first() {
             return Err(Failure::Unsuccessful(format!(
                 "the broker already has the stream `{stream}`: restore into an empty broker"
@@ -110,9 +117,11 @@ impl Restore<'_> {
     pub async fn load(&self, source: &Source) -> Result<u64, Failure> {
         let client = self.connect(INSTALLER).await?;
         let mut snapshots = source.snapshots();
+        // The catalog has the mark that keeps services off the log.
         snapshots.sort_by_key(|it| Stage::of(&it.stream) != Stage::Catalogue);
         let mut skipped = 0;
         for mut snapshot in snapshots {
+            snapshot.mark_unfinished();
             if let Some(replicas) = self.replicas {
                 snapshot = snapshot.with_replicas(replicas);
             }
@@ -208,6 +217,15 @@ impl Restore<'_> {
             awaiting_review,
             replay,
         })
+    }
+
+    /// Lets services start on the log.
+    pub async fn release(&self) -> Result<(), Failure> {
+        let client = self.connect(INSTALLER).await?;
+        let mark = (self.purpose == Purpose::Drill).then_some(RestoreMark::Drill);
+        let marked = client.set_restore_mark(mark).await;
+        client.close().await;
+        marked.map_err(snapshot_error)
     }
 
     async fn connect(&self, user: &str) -> Result<SnapshotClient, Failure> {

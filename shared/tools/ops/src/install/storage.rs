@@ -48,7 +48,13 @@ async fn attach(
     let mut warnings = Vec::new();
     match current {
         None => {
-            if is_in_use(archiver).await? {
+            let running = admin.running_services().await;
+            if let Some((service, _)) = running.iter().find(|(_, is_outdated)| **is_outdated) {
+                return Err(Failure::Unsuccessful(format!(
+                    "`{service}` runs an earlier release, which cannot read a storage: upgrade all services first"
+                )));
+            }
+            if is_in_use(archiver).await? && running.is_empty() {
                 warnings.push("a service of an earlier release cannot read the storage: stop any that is running".to_owned());
             }
             admin.attach(&settings).await.map_err(failure)?;
@@ -74,7 +80,7 @@ async fn attach(
             admin.attach(&settings).await.map_err(failure)?;
         }
         Some(current) => {
-            if is_in_use(archiver).await? {
+            if is_in_use(archiver).await? || !admin.running_services().await.is_empty() {
                 return Err(Failure::Unsuccessful(format!(
                     "the log is in use: stop all services before you change its storage `{}`",
                     current.settings.location

@@ -51,7 +51,7 @@ impl Archiver {
     ) -> Result<WindowSealer<'_>, ArchiveError> {
         let progress = self.progress(stream).await?;
         let window = self.journal.window.window(index);
-        if index > progress.sealed || window.last > progress.last {
+        if progress.has_storage || index > progress.sealed || window.last > progress.last {
             return Err(ArchiveError::OutOfOrder {
                 stream,
                 index,
@@ -133,7 +133,7 @@ impl Archiver {
     }
 
     /// Stores a message on a write-once subject. An existing message with the same content counts as success.
-    async fn store(
+    async fn store_once(
         &self,
         subject: &str,
         bytes: &Bytes,
@@ -219,9 +219,9 @@ impl WindowSealer<'_> {
         let mut written = Vec::new();
         let mut next = 0;
         while let Some(part) = parts.get(next) {
-            let stored = self
-                .archiver
-                .store(&part.subject, &part.bytes, part::has_same_events);
+            let stored =
+                self.archiver
+                    .store_once(&part.subject, &part.bytes, part::has_same_events);
             match stored.await.map_err(|error| write_error(part, error))? {
                 StoreOutcome::Same(at, bytes) => {
                     on_part_stored();
@@ -291,7 +291,7 @@ impl WindowSealer<'_> {
         let subject = Seal::subject(stream, window);
         let bytes = seal.to_bytes(stream, window);
         let same = |one: &[u8], other: &[u8]| one == other;
-        let stored = self.archiver.store(&subject, &bytes, same).await;
+        let stored = self.archiver.store_once(&subject, &bytes, same).await;
         let stored = stored.map_err(|error| {
             let is_permanent = !error.is_transient();
             Unavailable::new(format!("write `{subject}`"), error).permanent(is_permanent)

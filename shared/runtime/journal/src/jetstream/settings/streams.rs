@@ -12,9 +12,10 @@ use serde_json::{Map, Value, json};
 use crate::{
     access::{ACCESS_ROOT, RECORDS_PER_SOURCE_MAX, RETENTION_DAYS},
     archive::{PARTS_ROOT, SEALS_ROOT},
+    generation::Binding,
     inbox::inbox_filter,
     jetstream::{
-        call::nanoseconds,
+        call::{CallError, nanoseconds},
         connect::{ConnectError, SettingMismatch},
     },
     layout::{ACCESS, ARCHIVE, LEGACY_BUDGETS, OBJECTS, REJECTED, StreamCount, TIMERS, inbox},
@@ -31,6 +32,9 @@ const DISCARD_NEW_PER_SUBJECT: &str = "discard_new_per_subject";
 /// The metadata key that marks log streams whose events are republished. Only [`super::install`] writes it,
 /// together with the setting. If the two disagree, the setting was changed externally.
 const REPUBLISHED: &str = "control-plane.republish";
+
+/// The metadata key of the archive's stream that names the log's storage.
+const STORAGE: &str = "control-plane.storage";
 
 pub(super) struct StreamDefinition {
     pub name: String,
@@ -171,10 +175,15 @@ impl StreamDefinition {
             !self.legacy_settings.is_empty() && self.legacy_settings.iter().all(has_legacy_value);
         // Republishing is chosen at install time and recorded in the metadata.
         let republish = republish_setting(self.has_events && is_republished(found));
+        let is_bound = found
+            .get("metadata")
+            .is_some_and(|it| it.get(STORAGE).is_some());
         Ok(settings
             .filter_map(|(name, wanted)| {
                 let wanted = if name == "republish" {
                     &republish
+                } else if is_bound && name == DISCARD_NEW_PER_SUBJECT {
+                    &Value::Bool(false)
                 } else {
                     wanted
                 };
@@ -217,6 +226,32 @@ pub(super) fn with_republish(mut settings: Map<String, Value>, on: bool) -> Map<
         }
     }
     settings
+}
+
+/// Returns the storage that the metadata of the archive's stream names.
+pub(in crate::jetstream) fn binding_of(
+    metadata: Option<&Value>,
+) -> Result<Option<Binding>, CallError> {
+    let text = metadata.and_then(|it| it.get(STORAGE)?.as_str());
+    let binding = text.map(serde_json::from_str).transpose();
+    binding.map_err(|error| CallError::UnexpectedResponse(format!("`{STORAGE}`: {error}")))
+}
+
+/// Names a storage in the settings of the archive's stream, or none.
+///
+/// With a storage, the stream's messages can be replaced, as the index requires. Releases that cannot read a storage
+/// reject that setting, and so do not start.
+pub(in crate::jetstream) fn set_binding(
+    settings: &mut Map<String, Value>,
+    binding: Option<&Binding>,
+) {
+    settings.insert(DISCARD_NEW_PER_SUBJECT.to_owned(), json!(binding.is_none()));
+    if let Some(Value::Object(metadata)) = settings.get_mut("metadata") {
+        match binding {
+            Some(binding) => metadata.insert(STORAGE.to_owned(), json!(binding).to_string().into()),
+            None => metadata.remove(STORAGE),
+        };
+    }
 }
 
 /// Compares two setting values. The broker omits settings that are disabled.
@@ -268,7 +303,7 @@ fn log_stream(count: StreamCount, id: StreamId) -> StreamDefinition {
     stream
 }
 
-/// Defines the archive stream. Each subject is written once, and messages are never deleted.
+/// Defines the archive stream. Without a storage, each subject is written once, and messages are never deleted.
 fn archive_stream(count: StreamCount) -> StreamDefinition {
     let subjects = [PARTS_ROOT, SEALS_ROOT].map(|root| format!("{root}.>"));
     let mut stream = StreamDefinition::named(ARCHIVE.to_owned(), count, &subjects);

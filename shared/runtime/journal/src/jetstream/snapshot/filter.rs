@@ -103,7 +103,7 @@ impl SnapshotClient {
 }
 
 /// One end of a pipe, for use on a blocking thread.
-struct Blocking(DuplexStream);
+pub(super) struct Blocking(pub DuplexStream);
 
 impl io::Read for Blocking {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {

@@ -27,6 +27,14 @@ pub(super) struct Record {
 }
 
 impl Record {
+    pub fn state(json: String) -> Self {
+        Self {
+            subject: STATE.to_owned(),
+            payload: json.into(),
+            ..Self::default()
+        }
+    }
+
     pub fn message(sequence: u64, at: Timestamp, raw: Raw) -> Self {
         Self {
             sequence,

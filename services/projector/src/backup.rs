@@ -1,0 +1,122 @@
+//! Runs the continuous backup: ships new events when the projection advances, and reports the lag.
+
+use std::{convert::Infallible, time::Duration};
+
+use contracts::position::Positions;
+use futures::FutureExt as _;
+use host::{failpoint, process::Host};
+use journal::{
+    format_error_chain,
+    generation::StorageError,
+    jetstream::{Archiver, Cleaner, Shipper},
+};
+use tokio::{
+    sync::watch,
+    time::{Instant, sleep, sleep_until, timeout},
+};
+
+/// The minimum time between two shipments. Each costs at least three requests to the storage.
+const INTERVAL: Duration = Duration::from_secs(2);
+
+/// The maximum time between two shipments, because timers and inboxes change without an event. It is also the interval
+/// of cleanups and of repeated warnings.
+const UPKEEP_INTERVAL: Duration = Duration::from_mins(1);
+
+/// How long a shutdown waits for the last shipment.
+const LAST_SHIPMENT_TIMEOUT: Duration = Duration::from_secs(3);
+
+pub async fn run(host: &Host, archiver: &Archiver, positions: watch::Receiver<Positions>) {
+    let mut shipper = Shipper::new(archiver);
+    let (has_shipped, first_shipment) = watch::channel(false);
+    tokio::select! {
+        () = follow(host, archiver, &mut shipper, positions, &has_shipped) => {}
+        never = tidy(archiver, first_shipment) => match never {},
+        () = host.shutdown.cancelled() => {}
+    }
+    if *has_shipped.borrow() && host.journal.is_connected() {
+        let last = timeout(LAST_SHIPMENT_TIMEOUT, shipper.ship()).await;
+        if !matches!(last, Ok(Ok(()))) {
+            tracing::warn!("the newest events are not backed up until a projector runs again");
+        }
+    }
+}
+
+pub async fn migrate(archiver: &Archiver) -> Result<(), StorageError> {
+    archiver
+        .migrate(|| failpoint::reach("archive-migrating"))
+        .boxed()
+        .await
+}
+
+async fn follow(
+    host: &Host,
+    archiver: &Archiver,
+    shipper: &mut Shipper<'_>,
+    mut positions: watch::Receiver<Positions>,
+    has_shipped: &watch::Sender<bool>,
+) {
+    loop {
+        let started = Instant::now();
+        positions.mark_unchanged();
+        let has_storage = tokio::select! {
+            has_storage = ship_with_retries(archiver, shipper) => has_storage,
+            never = report_lag(host, started) => match never {},
+        };
+        host.metrics.archiving.set_backup_lag(Duration::ZERO);
+        host.metrics.archiving.set_backup_enabled(has_storage);
+        has_shipped.send_replace(has_storage);
+        sleep_until(started + INTERVAL).await;
+        if let Ok(Err(_)) = timeout(UPKEEP_INTERVAL, positions.changed()).await {
+            // The projection has stopped, so the process is exiting.
+            return;
+        }
+    }
+}
+
+/// Returns `false` if the log has no storage.
+async fn ship_with_retries(archiver: &Archiver, shipper: &mut Shipper<'_>) -> bool {
+    let mut warned_at: Option<Instant> = None;
+    loop {
+        let attempt = async {
+            migrate(archiver).await?;
+            shipper.ship().await
+        };
+        match attempt.await {
+            Ok(()) => {
+                if warned_at.is_some() {
+                    tracing::info!("the backup has caught up");
+                }
+                return true;
+            }
+            Err(StorageError::Unbound) => return false,
+            Err(error) if warned_at.is_none_or(|it| it.elapsed() >= UPKEEP_INTERVAL) => {
+                warned_at = Some(Instant::now());
+                let reason = format_error_chain(&error);
+                tracing::warn!(reason, "the backup failed, will retry");
+            }
+            Err(_) => {}
+        }
+        sleep(INTERVAL).await;
+    }
+}
+
+async fn report_lag(host: &Host, since: Instant) -> Infallible {
+    loop {
+        sleep(Duration::from_secs(1)).await;
+        host.metrics.archiving.set_backup_lag(since.elapsed());
+    }
+}
+
+/// Deletes what is no longer needed. This runs beside the shipments, because it can take much longer.
+async fn tidy(archiver: &Archiver, mut has_shipped: watch::Receiver<bool>) -> Infallible {
+    // The sender outlives this function.
+    let _ = has_shipped.wait_for(|it| *it).await;
+    let mut cleaner = Cleaner::new(archiver);
+    loop {
+        if let Err(error) = cleaner.tidy().boxed().await {
+            let reason = format_error_chain(&error);
+            tracing::warn!(reason, "cleaning up the storage failed, will retry");
+        }
+        sleep(UPKEEP_INTERVAL).await;
+    }
+}

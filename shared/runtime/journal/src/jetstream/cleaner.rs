@@ -1,0 +1,54 @@
+//! Deletes what a complete backup has superseded: earlier generations, earlier recovery points, and the broker's archive.
+
+use std::collections::VecDeque;
+
+use super::{archiver::Archiver, recovery_point::RecoveryPoint};
+use crate::generation::StorageError;
+
+/// The number of rounds for which a superseded file is kept, because a restore may be reading it.
+const DELAY_ROUNDS: usize = 5;
+
+pub struct Cleaner<'a> {
+    archiver: &'a Archiver,
+    /// The newest point in each of the last rounds.
+    points: VecDeque<RecoveryPoint>,
+    has_discarded_generations: bool,
+    has_discarded_parts: bool,
+}
+
+impl<'a> Cleaner<'a> {
+    pub fn new(archiver: &'a Archiver) -> Self {
+        Self {
+            archiver,
+            points: VecDeque::new(),
+            has_discarded_generations: false,
+            has_discarded_parts: false,
+        }
+    }
+
+    /// Runs one round. Call this after the first shipment, which it makes restorable, and then about once a minute.
+    pub async fn tidy(&mut self) -> Result<(), StorageError> {
+        let journal = &self.archiver.journal;
+        let generation = journal.tier.generation().await?;
+        generation.require_current().await?;
+        let Some(newest) = RecoveryPoint::newest(&generation, self.points.back()).await? else {
+            return Ok(());
+        };
+        if !self.has_discarded_generations {
+            let now = journal.time.now(&journal.link).await?;
+            self.has_discarded_generations = generation.activate(now).await?;
+        }
+        // In the first round, readers may still be using the broker's archive.
+        if !self.has_discarded_parts && !self.points.is_empty() {
+            self.archiver.discard_migrated().await?;
+            self.has_discarded_parts = true;
+        }
+        self.points.push_back(newest);
+        if self.points.len() > DELAY_ROUNDS
+            && let Some(oldest) = self.points.pop_front()
+        {
+            oldest.delete_superseded(&generation).await?;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,161 @@
+//! A *recovery point* lists the files from which the log can be restored as it was at one moment.
+//!
+//! Points are numbered, and each is created only if its number is free. Several shippers therefore extend one chain.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use contracts::{canonical::Digest, position::StreamId, time::Timestamp};
+use serde::{Deserialize, Serialize};
+
+use super::journal::JetStreamJournal;
+use crate::generation::{Generation, StorageError, window_file};
+
+const POINTS: &str = "points";
+
+/// The folder of the files that later points replace.
+const RECENT: &str = "recent";
+
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct RecoveryPoint {
+    pub number: u64,
+    /// The point contains every event that was stored before this time.
+    pub taken_at: Timestamp,
+    /// The number of sequences in a window.
+    pub window: u64,
+    pub streams: BTreeMap<String, Shipped>,
+    pub queues: QueueFiles,
+}
+
+/// The events of one stream.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct Shipped {
+    /// The number of complete windows, which have one segment each.
+    pub windows: u64,
+    /// The segments of the incomplete window, in order.
+    pub recent: Vec<String>,
+    pub last: u64,
+    pub last_hash: Option<Digest>,
+}
+
+/// The files with everything in the broker that is not an event.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct QueueFiles {
+    pub taken_at: Timestamp,
+    pub list: String,
+    pub chunks: Vec<String>,
+}
+
+/// How current the continuous backup is.
+#[derive(Debug, Clone, Copy)]
+pub struct BackupStatus {
+    pub taken_at: Timestamp,
+    /// The number of events that the backup lacks.
+    pub pending: u64,
+    /// The age of the oldest of them.
+    pub lag_ms: u64,
+}
+
+impl Shipped {
+    /// Returns the segments from a window on, in order.
+    pub fn segments(&self, stream: StreamId, from: u64) -> Vec<String> {
+        let windows = (from..self.windows).map(|it| window_file(stream, it));
+        windows.chain(self.recent.iter().cloned()).collect()
+    }
+}
+
+impl RecoveryPoint {
+    /// Reads the newest point, unless it is the `known` one.
+    pub async fn newest(
+        generation: &Generation,
+        known: Option<&Self>,
+    ) -> Result<Option<Self>, StorageError> {
+        let names = generation.list(POINTS).await?;
+        let Some(number) = names.iter().filter_map(|it| number_of(it)).max() else {
+            return Ok(None);
+        };
+        match known.filter(|it| it.number == number) {
+            Some(known) => Ok(Some(known.clone())),
+            None => generation.read(&point_file(number)).await.map(Some),
+        }
+    }
+
+    /// Returns `false` if another shipper has taken the number.
+    pub async fn publish(&self, generation: &Generation) -> Result<bool, StorageError> {
+        generation.write_new(&point_file(self.number), self).await
+    }
+
+    pub fn shipped(&self, stream: StreamId) -> Shipped {
+        self.streams
+            .get(&stream.name())
+            .cloned()
+            .unwrap_or_default()
+    }
+
+    /// Deletes what neither this point nor a later one can refer to. A point refers only to the files of its
+    /// predecessor and to files with its own number.
+    pub async fn delete_superseded(&self, generation: &Generation) -> Result<(), StorageError> {
+        let own = point_file(self.number);
+        let mut kept = BTreeSet::from([&own, &self.queues.list]);
+        kept.extend(&self.queues.chunks);
+        kept.extend(self.streams.values().flat_map(|it| &it.recent));
+        for folder in [POINTS, RECENT] {
+            for name in generation.list(folder).await? {
+                let file = format!("{folder}/{name}");
+                if number_of(&name).is_some_and(|it| it <= self.number) && !kept.contains(&file) {
+                    generation.delete(&file).await?;
+                }
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Returns a unique name for a new file of a point.
+#[expect(
+    clippy::disallowed_methods,
+    reason = "no decision depends on a file name"
+)]
+pub(super) fn recent_file(point: u64) -> String {
+    format!("{RECENT}/{point:012}-{}", uuid::Uuid::new_v4().simple())
+}
+
+fn point_file(number: u64) -> String {
+    format!("{POINTS}/{number:012}")
+}
+
+fn number_of(name: &str) -> Option<u64> {
+    name.split('-').next()?.parse().ok()
+}
+
+impl JetStreamJournal {
+    /// Compares the backup with the broker. Returns `None` until the first backup is complete.
+    pub async fn backup_status(&self) -> Result<Option<BackupStatus>, StorageError> {
+        self.binding().await?;
+        let generation = self.tier.generation().await?;
+        generation.require_current().await?;
+        let Some(point) = RecoveryPoint::newest(&generation, None).await? else {
+            return Ok(None);
+        };
+        let now = self.time.now(&self.link).await?;
+        let mut status = BackupStatus {
+            taken_at: point.taken_at,
+            pending: 0,
+            lag_ms: 0,
+        };
+        for stream in self.count.streams() {
+            let shipped = point.shipped(stream).last;
+            let pending = self.live_range(stream).await?.last_seq.checked_sub(shipped);
+            status.pending +=
+                pending.ok_or_else(|| StorageError::Diverged(generation.location().into()))?;
+            let oldest = self.read_live(stream, shipped, 1).await?.pop();
+            let age = oldest
+                .and_then(|it| it.stored_at)
+                .map_or(0, |it| now.since_ms(it));
+            status.lag_ms = status.lag_ms.max(age);
+        }
+        Ok(Some(status))
+    }
+}

@@ -1,0 +1,266 @@
+//! The continuous backup: copies new events to the storage, and publishes a recovery point that includes them.
+//!
+//! Any number of shippers can run at once. Their only shared state is the newest point.
+
+use std::collections::BTreeMap;
+
+use contracts::{position::StreamId, time::Timestamp};
+use futures::{FutureExt as _, future::try_join_all};
+
+use super::{
+    archiver::Archiver,
+    journal::{JetStreamJournal, LiveRange},
+    recovery_point::{QueueFiles, RecoveryPoint, Shipped, recent_file},
+    snapshot::SnapshotClient,
+};
+use crate::{
+    archive::LIVE_AGE_MIN,
+    format_error_chain,
+    generation::{Generation, StorageError, window_file},
+};
+
+/// The number of segments at which those of an incomplete window are merged.
+const RECENT_SEGMENTS_MAX: usize = 64;
+
+/// Each stream needs the memory of up to one window.
+const CONCURRENT_STREAMS: usize = 4;
+
+/// How often timers, inboxes and consumer positions are saved. A restore delivers all later events again.
+const QUEUES_INTERVAL_MS: u64 = 60_000;
+
+pub struct Shipper<'a> {
+    journal: &'a JetStreamJournal,
+    newest: Option<RecoveryPoint>,
+    /// The connection epoch in which the backup was last compared with the broker.
+    compared_in: Option<u64>,
+    queues_checked_at: Option<Timestamp>,
+}
+
+impl<'a> Shipper<'a> {
+    pub fn new(archiver: &'a Archiver) -> Self {
+        Self {
+            journal: &archiver.journal,
+            newest: None,
+            compared_in: None,
+            queues_checked_at: None,
+        }
+    }
+
+    /// Returns once the backup contains every event that was stored before the call. [`Archiver::migrate`] must have
+    /// finished.
+    pub async fn ship(&mut self) -> Result<(), StorageError> {
+        let journal = self.journal;
+        if !journal.has_moved_now().await? {
+            return Err(StorageError::Unbound);
+        }
+        let generation = journal.tier.generation().await?;
+        let started = journal.time.now(&journal.link).await?;
+        while !self.extend(&generation).boxed().await? {
+            self.newest = RecoveryPoint::newest(&generation, None).await?;
+            if self.newest.as_ref().is_some_and(|it| it.taken_at > started) {
+                break;
+            }
+        }
+        Ok(())
+    }
+
+    /// Publishes the next point if anything has changed. Returns `false` if another shipper was faster.
+    async fn extend(&mut self, generation: &Generation) -> Result<bool, StorageError> {
+        let journal = self.journal;
+        let epoch = journal.link.epoch();
+        let previous = RecoveryPoint::newest(generation, self.newest.as_ref()).await?;
+        let mut shipped = BTreeMap::new();
+        for stream in journal.count.streams() {
+            shipped.insert(
+                stream,
+                previous
+                    .as_ref()
+                    .map(|it| it.shipped(stream))
+                    .unwrap_or_default(),
+            );
+        }
+        let mut queues = previous.as_ref().map(|it| &it.queues);
+        if previous.is_none() || previous != self.newest || self.compared_in != Some(epoch) {
+            generation.require_current().await?;
+            for (stream, shipped) in &mut shipped {
+                if let Some(window) = self.first_lost_window(generation, *stream, shipped).await? {
+                    *shipped = self.through_windows(window);
+                    queues = None;
+                }
+            }
+        }
+        let number = previous.as_ref().map_or(1, |it| it.number + 1);
+        // The order is that of a full backup: queues, executions, and then the catalog that they refer to.
+        let queues = self.save_queues(generation, number, queues).await?;
+        let taken_at = journal.time.now(&journal.link).await?;
+        let mut pending = Vec::new();
+        for (stream, shipped) in shipped {
+            let live = journal.live_range(stream).await?;
+            pending.push(self.ship_stream(generation, number, stream, shipped, live));
+        }
+        let mut streams = BTreeMap::new();
+        while !pending.is_empty() {
+            let batch = pending.split_off(pending.len().saturating_sub(CONCURRENT_STREAMS));
+            streams.extend(try_join_all(batch).await?);
+        }
+        drop(pending);
+        if journal.link.epoch() != epoch {
+            // The broker may have lost events in between, and one point must not mix two histories.
+            return Ok(false);
+        }
+        if previous
+            .as_ref()
+            .is_some_and(|it| it.streams == streams && it.queues == queues)
+        {
+            self.newest = previous;
+        } else {
+            let point = RecoveryPoint {
+                number,
+                taken_at,
+                window: journal.window.get(),
+                streams,
+                queues,
+            };
+            if !point.publish(generation).await? {
+                self.compared_in = None;
+                return Ok(false);
+            }
+            self.newest = Some(point);
+        }
+        self.compared_in = Some(epoch);
+        Ok(true)
+    }
+
+    async fn save_queues(
+        &mut self,
+        generation: &Generation,
+        point: u64,
+        previous: Option<&QueueFiles>,
+    ) -> Result<QueueFiles, StorageError> {
+        let now = self.journal.time.now(&self.journal.link).await?;
+        if let Some(previous) = previous {
+            let checked_at = self
+                .queues_checked_at
+                .map_or(previous.taken_at, |it| it.max(previous.taken_at));
+            if now.since_ms(checked_at) < QUEUES_INTERVAL_MS {
+                return Ok(previous.clone());
+            }
+        }
+        self.queues_checked_at = Some(now);
+        let client = SnapshotClient::on(self.journal.link.clone());
+        match (
+            client
+                .save_queues(generation, point, previous, now)
+                .boxed()
+                .await,
+            previous,
+        ) {
+            (Err(error), Some(previous)) => {
+                let reason = format_error_chain(&error);
+                tracing::warn!(
+                    reason,
+                    "the backup keeps its earlier copy of the timers, inboxes and access log"
+                );
+                Ok(previous.clone())
+            }
+            (saved, _) => saved,
+        }
+    }
+
+    async fn ship_stream(
+        &self,
+        generation: &Generation,
+        point: u64,
+        stream: StreamId,
+        mut shipped: Shipped,
+        live: LiveRange,
+    ) -> Result<(String, Shipped), StorageError> {
+        let journal = self.journal;
+        if journal.window.window(shipped.windows).first < live.first_seq {
+            // The archiver stored these windows before it purged them.
+            shipped = self.through_windows(journal.indexed_windows(stream).await?);
+        }
+        while shipped.last < live.last_seq {
+            let window = journal.window.window(shipped.windows);
+            let last = window.last.min(live.last_seq);
+            if last == window.last || shipped.recent.len() >= RECENT_SEGMENTS_MAX {
+                shipped = self.through_windows(window.index);
+            }
+            let messages = journal
+                .live_messages(stream, shipped.last + 1..=last)
+                .await?;
+            shipped.last = last;
+            shipped.last_hash = messages.last().map(|it| it.raw.stored_hash());
+            if last == window.last {
+                journal
+                    .store_segment(generation, &window_file(stream, window.index), messages)
+                    .await?;
+                shipped.windows += 1;
+            } else {
+                let name = recent_file(point);
+                journal.store_segment(generation, &name, messages).await?;
+                shipped.recent.push(name);
+            }
+        }
+        Ok((stream.name(), shipped))
+    }
+
+    fn through_windows(&self, windows: u64) -> Shipped {
+        Shipped {
+            windows,
+            last: windows * self.journal.window.get(),
+            ..Shipped::default()
+        }
+    }
+
+    /// Returns the first window in which the broker has lost shipped events, as it can in a power failure.
+    ///
+    /// A longer loss is an error. The broker's disk is then an old copy, and the backup may be the only newer one.
+    async fn first_lost_window(
+        &self,
+        generation: &Generation,
+        stream: StreamId,
+        shipped: &Shipped,
+    ) -> Result<Option<u64>, StorageError> {
+        let journal = self.journal;
+        let Some(hash) = shipped.last_hash else {
+            return Ok(None);
+        };
+        let found = journal.read_live(stream, shipped.last - 1, 1).await?.pop();
+        if found.is_some_and(|it| it.sequence > shipped.last || it.raw.stored_hash() == hash) {
+            return Ok(None);
+        }
+        let live = journal.live_range(stream).await?;
+        let mut newest_at = None;
+        let mut first_lost = shipped.last;
+        let segments = shipped.segments(stream, journal.window.window_of(live.first_seq).index);
+        'segments: for name in segments.iter().rev() {
+            for message in generation.read_segment(name).await?.into_iter().rev() {
+                if message.sequence <= live.last_seq {
+                    let found = journal
+                        .read_live(stream, message.sequence - 1, 1)
+                        .await?
+                        .pop();
+                    if found.is_some_and(|it| it.raw.stored_hash() == message.raw.stored_hash()) {
+                        break 'segments;
+                    }
+                }
+                first_lost = message.sequence;
+                newest_at = newest_at.or(message.stored_at);
+                let lost_ms = newest_at
+                    .zip(message.stored_at)
+                    .map_or(0, |(newest, at)| newest.since_ms(at));
+                if u128::from(lost_ms) > LIVE_AGE_MIN.as_millis() {
+                    return Err(StorageError::Diverged(generation.location().into()));
+                }
+            }
+        }
+        tracing::error!(
+            stream = stream.name(),
+            first = first_lost,
+            last = shipped.last,
+            "the broker has lost events that were backed up; the backup now follows the broker"
+        );
+        Ok(Some(journal.window.window_of(first_lost).index))
+    }
+}

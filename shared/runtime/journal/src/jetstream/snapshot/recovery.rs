@@ -1,0 +1,183 @@
+//! Creates the streams of a log from its continuous backup. Only the events that were live go into the broker.
+
+use std::{collections::BTreeMap, io};
+
+use bytes::Bytes;
+use contracts::{position::StreamId, time::Timestamp};
+use serde_json::json;
+use tokio::{
+    io::{AsyncWriteExt as _, DuplexStream, duplex},
+    sync::mpsc,
+    task::spawn_blocking,
+};
+
+use super::{
+    Snapshot, SnapshotClient, SnapshotError, UNACKNOWLEDGED_BYTES_MAX,
+    filter::Blocking,
+    format::{Record, Writer},
+    queues::SavedStream,
+};
+use crate::{
+    Objects,
+    archive::WindowSize,
+    generation::{Generation, StorageError, StoredArchive},
+    jetstream::recovery_point::RecoveryPoint,
+    layout::StreamCount,
+    stored::StoredMessage,
+};
+
+/// The newest recovery point of a generation.
+pub struct Recovery {
+    /// The backup contains every event that was stored before this time.
+    pub taken_at: Timestamp,
+    pub stream_count: StreamCount,
+    /// The windows that are not loaded into the broker.
+    pub archive: StoredArchive,
+    /// All streams, in the order in which to load them.
+    pub snapshots: Vec<Snapshot>,
+    segments: BTreeMap<String, Vec<String>>,
+    chunks: BTreeMap<String, Vec<String>>,
+}
+
+impl Recovery {
+    pub async fn open(generation: Generation) -> Result<Self, StorageError> {
+        let incomplete = || StorageError::NoBackup(generation.location().into());
+        let point = RecoveryPoint::newest(&generation, None)
+            .await?
+            .ok_or_else(incomplete)?;
+        let size = WindowSize::try_new(point.window).ok_or_else(incomplete)?;
+        let count = u8::try_from(point.streams.len().saturating_sub(1)).ok();
+        let stream_count = count
+            .and_then(|it| StreamCount::try_new(it).ok())
+            .ok_or_else(incomplete)?;
+        let saved: Vec<SavedStream> = generation.read(&point.queues.list).await?;
+        if !saved.iter().all(|it| it.snapshot.has_valid_name()) {
+            return Err(generation.corrupt(&point.queues.list));
+        }
+        let mut recovery = Self {
+            taken_at: point.taken_at,
+            stream_count,
+            archive: StoredArchive {
+                generation,
+                windows: BTreeMap::new(),
+            },
+            snapshots: Vec::new(),
+            segments: BTreeMap::new(),
+            chunks: BTreeMap::new(),
+        };
+        for SavedStream {
+            mut snapshot,
+            chunks,
+            ..
+        } in saved
+        {
+            if let Some(stream) = StreamId::parse_name(&snapshot.stream)
+                && let shipped = point.shipped(stream)
+                && shipped.last > 0
+            {
+                let live = size.window_of(snapshot.live_from);
+                snapshot.live_from = live.first;
+                snapshot.state = json!({
+                    "first_seq": live.first,
+                    "last_seq": shipped.last,
+                    "messages": (shipped.last + 1).saturating_sub(live.first),
+                });
+                recovery.archive.windows.insert(stream, live.index);
+                recovery
+                    .segments
+                    .insert(stream.name(), shipped.segments(stream, live.index));
+            } else if !chunks.is_empty() {
+                recovery.chunks.insert(snapshot.stream.clone(), chunks);
+            }
+            recovery.snapshots.push(snapshot);
+        }
+        Ok(recovery)
+    }
+
+    /// Creates the stream of one of the snapshots, like [`SnapshotClient::restore`].
+    pub async fn load(
+        &self,
+        client: &SnapshotClient,
+        snapshot: &Snapshot,
+    ) -> Result<(), StorageError> {
+        let (writer, mut reader) = duplex(UNACKNOWLEDGED_BYTES_MAX);
+        let restore = async { Ok(client.restore(snapshot, &mut reader).await?) };
+        if let Some(segments) = self.segments.get(&snapshot.stream) {
+            tokio::try_join!(self.write_events(snapshot, segments, writer), restore)?;
+        } else if let Some(chunks) = self.chunks.get(&snapshot.stream) {
+            tokio::try_join!(self.write_chunks(chunks, writer), restore)?;
+        } else {
+            client.restore_empty(snapshot).await?;
+        }
+        Ok(())
+    }
+
+    /// Stores the large payloads of the loaded events. Call this after loading all streams.
+    pub async fn load_objects(&self, journal: &dyn Objects) -> Result<(), StorageError> {
+        let generation = &self.archive.generation;
+        for name in self.segments.values().flatten() {
+            for digest in &generation.contents(name).await?.objects {
+                // Replay reports an event whose payload is missing.
+                if let Some(bytes) = generation.object(digest).await? {
+                    journal.put_object(bytes).await?;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    async fn write_chunks(
+        &self,
+        chunks: &[String],
+        mut output: DuplexStream,
+    ) -> Result<(), StorageError> {
+        for name in chunks {
+            let chunk: Bytes = self.archive.generation.read(name).await?;
+            output
+                .write_all(&chunk)
+                .await
+                .map_err(SnapshotError::File)?;
+        }
+        Ok(())
+    }
+
+    /// Writes segments in the broker's snapshot format.
+    async fn write_events(
+        &self,
+        snapshot: &Snapshot,
+        segments: &[String],
+        output: DuplexStream,
+    ) -> Result<(), StorageError> {
+        let (sender, mut receiver) = mpsc::channel::<Vec<StoredMessage>>(1);
+        let state = Record::state(snapshot.state.to_string());
+        let taken_at = self.taken_at;
+        let count = segments.len();
+        let encoding = spawn_blocking(move || {
+            let mut writer = Writer::start(Blocking(output), &state)?;
+            for _ in 0..count {
+                for message in receiver
+                    .blocking_recv()
+                    .ok_or(io::ErrorKind::UnexpectedEof)?
+                {
+                    let at = message.stored_at.unwrap_or(taken_at);
+                    writer.write(&Record::message(message.sequence, at, message.raw))?;
+                }
+            }
+            writer.finish()
+        });
+        let generation = &self.archive.generation;
+        let mut next = snapshot.live_from;
+        for name in segments {
+            let messages = generation.read_segment(name).await?;
+            if messages.first().is_none_or(|it| it.sequence != next) {
+                return Err(generation.corrupt(name));
+            }
+            next += messages.len() as u64;
+            if sender.send(messages).await.is_err() {
+                break;
+            }
+        }
+        let encoded = encoding.await.map_err(io::Error::other).flatten();
+        Ok(encoded.map_err(SnapshotError::File)?)
+    }
+}

@@ -1,0 +1,183 @@
+//! The continuous backup, checked by restoring it into another server.
+
+use std::{fs, process::Command, time::Duration};
+
+use contracts::{event::EventName, position::Position, time::Timestamp};
+use futures::future::join_all;
+use journal::{
+    broker::Durability,
+    generation::{Binding, Generation, StorageError},
+    jetstream::{
+        Cleaner, ConnectOptions, JetStreamJournal, Recovery, Shipper, SnapshotClient, Succession,
+    },
+    stored::Raw,
+};
+use testkit::nats::{NatsServer, ServerOptions};
+
+use crate::{
+    archiver::{STREAM, archiver_of, assert_complete, url, written},
+    archiving::{append_filler, execution_in},
+    backends::{World, now},
+    samples::{append_each, sealed, sized_history, skill},
+    storing::{Place, admin},
+};
+
+async fn restore(generation: &Generation) -> (World, Generation) {
+    let recovery = Recovery::open(generation.clone()).await.unwrap();
+    let server = NatsServer::start(ServerOptions::default()).await;
+    let client = SnapshotClient::open(&ConnectOptions::new(server.url(), "installer"))
+        .await
+        .unwrap();
+    for snapshot in &recovery.snapshots {
+        recovery
+            .load(&client, &snapshot.clone().with_replicas(1))
+            .await
+            .unwrap();
+    }
+    let world = World::One {
+        server,
+        count: recovery.stream_count,
+        durability: Durability::Process,
+    };
+    recovery
+        .load_objects(&*world.journal().await)
+        .await
+        .unwrap();
+    let binding = generation.binding();
+    let succession = Succession {
+        installation: binding.installation,
+        keeps_earlier: Duration::from_hours(1),
+    };
+    let next = admin(&world)
+        .await
+        .adopt(&binding.settings, Some(&recovery.archive), Some(succession))
+        .await
+        .unwrap();
+    (world, next)
+}
+
+async fn messages(world: &World) -> Vec<(Position, Option<Timestamp>, Raw)> {
+    let journal = world.journal().await;
+    let mut all = Vec::new();
+    for stream in journal.streams() {
+        let mut after = 0;
+        while after < journal.last_sequence(stream).await.unwrap() {
+            for entry in journal.read(stream, after, 100).await.unwrap() {
+                after = entry.position.sequence;
+                all.push((entry.position, entry.stored_at, entry.raw));
+            }
+        }
+    }
+    all
+}
+
+#[tokio::test]
+async fn the_backup_of_concurrent_shippers_restores_every_message_of_a_cluster() {
+    let world = World::three_servers(2).await;
+    let place = Place::new();
+    let generation = place.attach(&world).await;
+    let journal = world.journal().await;
+    let large = async || {
+        append_each(
+            &*journal,
+            &sized_history(&execution_in(&*journal, STREAM), &[600_000]),
+        )
+        .await
+    };
+    large().await;
+    let archived = written(&world, 2).await;
+    let purged = world.archive(STREAM).await;
+    large().await;
+    let archivers = join_all((0..3).map(|_| archiver_of(&world))).await;
+    let mut shippers: Vec<_> = archivers.iter().map(Shipper::new).collect();
+    let mut cleaner = Cleaner::new(&archivers[0]);
+    for _ in 0..8 {
+        append_filler(&*journal, STREAM, 3).await;
+        journal
+            .append(&sealed(&skill(), None, EventName::SkillDisabled, "").0)
+            .await
+            .unwrap();
+        let (shipped, tidied) = tokio::join!(
+            join_all(shippers.iter_mut().map(Shipper::ship)),
+            cleaner.tidy()
+        );
+        shipped.into_iter().chain([tidied]).for_each(Result::unwrap);
+    }
+    for _ in 0..6 {
+        cleaner.tidy().await.unwrap();
+    }
+    assert_eq!(fs::read_dir(place.file("points")).unwrap().count(), 1);
+
+    let (restored, _) = restore(&generation).await;
+    assert!(messages(&restored).await == messages(&world).await);
+    assert_eq!(restored.purged(STREAM).await, purged);
+    assert_complete(&*restored.journal().await, &archived).await;
+}
+
+#[tokio::test]
+async fn the_backup_follows_a_broker_that_has_lost_its_newest_events() {
+    let mut world = World::one_server(1).await;
+    let place = Place::new();
+    let generation = place.attach(&world).await;
+    append_filler(&*world.journal().await, STREAM, 10).await;
+    for (change, events) in [
+        ("cp -a jetstream before", 10),
+        ("rm -r jetstream && mv before jetstream", 13),
+    ] {
+        let World::One { server, .. } = &mut world else {
+            unreachable!()
+        };
+        server.kill9().await;
+        let changed = Command::new("sh")
+            .args(["-c", change])
+            .current_dir(server.directory())
+            .status();
+        assert!(changed.unwrap().success());
+        server.restart().await;
+        append_filler(&*world.journal().await, STREAM, events).await;
+        admin(&world).await.ship().await.unwrap();
+    }
+    let expected = messages(&world).await;
+    assert_eq!(expected.len(), 23);
+    assert_eq!(messages(&restore(&generation).await.0).await, expected);
+}
+
+#[tokio::test]
+async fn a_fenced_installation_cannot_ship_purge_or_displace_its_successor() {
+    let world = World::one_server(1).await;
+    let place = Place::new();
+    let generation = place.attach(&world).await;
+    let journal = JetStreamJournal::connect(&ConnectOptions::new(url(&world), "test"))
+        .await
+        .unwrap();
+    assert!(journal.backup_status().await.unwrap().is_none());
+    written(&world, 1).await;
+    let original = admin(&world).await;
+    original.ship().await.unwrap();
+    generation.activate(now()).await.unwrap();
+    append_filler(&journal, STREAM, 2).await;
+    assert_eq!(journal.backup_status().await.unwrap().unwrap().pending, 2);
+
+    generation.binding().fence_all(now()).await.unwrap();
+    let (restored, next) = restore(&generation).await;
+    admin(&restored).await.ship().await.unwrap();
+    assert!(!next.activate(now()).await.unwrap());
+    assert_eq!(Binding::active(&place.settings).await.unwrap().len(), 2);
+    assert!(matches!(
+        original.ship().await,
+        Err(StorageError::Fenced(_))
+    ));
+    assert!(archiver_of(&world).await.store(STREAM, 0).await.is_err());
+
+    assert!(next.activate(now().plus_ms(7_200_000)).await.unwrap());
+    assert_eq!(
+        Binding::active(&place.settings).await.unwrap(),
+        [next.binding().clone()]
+    );
+    assert!(matches!(
+        original.attach(&place.settings).await,
+        Err(StorageError::Fenced(_))
+    ));
+    assert!(world.journal().await.fence().await.unwrap().is_some());
+    assert!(restored.journal().await.fence().await.unwrap().is_none());
+}
