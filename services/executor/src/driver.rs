@@ -7,13 +7,14 @@
 //! * [`decision_context`], [`storing`]: decide and store the execution's next events
 //! * [`capacity`]: claims and releases the slots of concurrency limits
 //! * [`batches`]: keeps the cost of a long batch linear
-//! * [`sending`]: dispatches the effect of a stored start event
+//! * [`sending`]: dispatches the effect of a stored start event; [`backup`]: first waits for its backup
 //! * [`questions`]: stores a tool's questions, and forwards their answers
 //! * [`failures`]: retries or postpones deliveries after a failure
 //! * [`rollback`]: raises the incident for a failed compensation
 //! * [`shutdown`]: finishes the effects that another process must not repeat
 //! * [`waiting`]: sets timers before the execution goes idle
 
+mod backup;
 mod batches;
 mod capacity;
 mod decision_context;
@@ -32,7 +33,12 @@ use std::{
     time::Duration,
 };
 
-use contracts::{event::Event, ids::EventId, subject::AggregateId, time::Timestamp};
+use contracts::{
+    event::Event,
+    ids::{EventId, RunId},
+    subject::AggregateId,
+    time::Timestamp,
+};
 use domain::execution::{Execution, attempt_outcome, steps};
 use host::{
     aggregate::Aggregate as _,
@@ -111,6 +117,7 @@ pub async fn run(
         armed: BTreeMap::new(),
         awaits_change_since: None,
         has_stored_outcome: false,
+        awaited_backup_for: None,
         token_secret: host.ambient.random_bytes(),
         wake_kind: "timer",
         is_traced: false,
@@ -158,6 +165,7 @@ struct Driver<'a> {
     awaits_change_since: Option<Instant>,
     /// True if this process has stored an outcome since its last decision on the execution.
     has_stored_outcome: bool,
+    awaited_backup_for: Option<RunId>,
     /// The secret that completion tokens are derived from.
     token_secret: [u8; 32],
     /// The kind of the latest `Wake`, used as a metric label.

@@ -9,14 +9,19 @@ use journal::{
     format_error_chain,
     generation::StorageError,
     jetstream::{Archiver, Cleaner, Shipper},
+    request::{Incoming, Reply, Requests},
 };
 use tokio::{
     sync::watch,
+    task::unconstrained,
     time::{Instant, sleep, sleep_until, timeout},
 };
 
-/// The minimum time between two shipments. Each costs at least three requests to the storage.
+/// The time between two shipments while events arrive. Each costs at least three requests to the storage.
 const INTERVAL: Duration = Duration::from_secs(2);
+
+/// The time between two shipments while executors wait for them.
+const URGENT_INTERVAL: Duration = Duration::from_millis(250);
 
 /// The maximum time between two shipments, because timers and inboxes change without an event. It is also the interval
 /// of cleanups and of repeated warnings.
@@ -55,7 +60,12 @@ async fn follow(
     mut positions: watch::Receiver<Positions>,
     has_shipped: &watch::Sender<bool>,
 ) {
+    let mut requests = None;
+    let mut waiting = Vec::new();
     loop {
+        while let Some(request) = unconstrained(next_request(&mut requests)).now_or_never() {
+            waiting.push(request);
+        }
         let started = Instant::now();
         positions.mark_unchanged();
         let has_storage = tokio::select! {
@@ -65,12 +75,36 @@ async fn follow(
         host.metrics.archiving.set_backup_lag(Duration::ZERO);
         host.metrics.archiving.set_backup_enabled(has_storage);
         has_shipped.send_replace(has_storage);
-        sleep_until(started + INTERVAL).await;
-        if let Ok(Err(_)) = timeout(UPKEEP_INTERVAL, positions.changed()).await {
-            // The projection has stopped, so the process is exiting.
-            return;
+        for request in waiting.drain(..) {
+            // Without a response, the executor continues after its time limit.
+            let _ = request.respond(Reply::default()).await;
         }
+        if has_storage && requests.is_none() {
+            requests = shipper.requests().await.ok();
+        }
+        let changed = async {
+            sleep_until(started + INTERVAL).await;
+            timeout(UPKEEP_INTERVAL, positions.changed()).await
+        };
+        tokio::select! {
+            request = next_request(&mut requests) => waiting.push(request),
+            changed = changed => if let Ok(Err(_)) = changed {
+                // The projection has stopped, so the process is exiting.
+                return;
+            },
+        }
+        sleep_until(started + URGENT_INTERVAL).await;
     }
+}
+
+/// Cancel-safe.
+async fn next_request(requests: &mut Option<Box<dyn Requests>>) -> Incoming {
+    if let Some(requests) = requests
+        && let Some(request) = requests.next().await
+    {
+        return request;
+    }
+    std::future::pending().await
 }
 
 /// Returns `false` if the log has no storage.

@@ -37,6 +37,8 @@ LIVE_AGE_S = 10
 # Enough orders to fill an archive window.
 BATCH_ORDERS = 6
 LOAD_INTERVAL_S = 0.15
+# Slightly less than the time for which a call that is unsafe to repeat waits for its backup.
+BACKUP_WAIT_S = 2.5
 FINISHED = ("completed", "failed", "cancelled")
 
 
@@ -166,6 +168,9 @@ class Drill:
         report(f"lost {self.destroyed_at - recovered_until:.1f} s of events, with {acknowledged} acknowledged orders")
         early = [it.name for it in self.lost if any(call["at"] < recovered_until for call in self.calls(it))]
         expect(not early, f"orders from before the recovery point were lost: {early}")
+        for order in self.lost:
+            is_hasty = any(call["at"] < recovered_until + BACKUP_WAIT_S for call in self.calls(order))
+            expect(order.action != "ship" or not is_hasty, f"{order.name} was sent without waiting for its backup")
         for order in (*self.orders, self.large, self.in_flight, self.forbidden["cancelled"], self.forbidden["held"]):
             self.submit_until_accepted(order)
         probe = self.new_order()
@@ -174,7 +179,7 @@ class Drill:
         expect(len(self.machine.calls()) == calls, "the worker was called before the review")
 
     def review(self) -> None:
-        # Only the worker knows about the effects of lost executions, so the operator compares them with its records.
+        # Only an overloaded machine sends such a call before its backup. The operator must then ask the worker.
         shipped = [it for it in self.lost if it.action == "ship" and self.calls(it)]
         for order in shipped:
             self.cancel(order)

@@ -197,6 +197,7 @@ impl Run {
         if let Some(takeover) = &takeover
             && let Some(original) = takeover.replaced()
         {
+            Box::pin(self.source.verify(self.args.at)).await?;
             self.screen
                 .note("fence", "stopping the original, if it still runs");
             self.fenced = Some(original.clone());

@@ -164,6 +164,17 @@ impl Connection for JetStreamJournal {
         self.tier.fence(&self.link).await
     }
 
+    async fn await_backup(&self, limit: std::time::Duration) -> Option<bool> {
+        if !self.tier.is_bucket() {
+            return None;
+        }
+        let request = || {
+            self.link
+                .call_within(limit, crate::request::BACKUP_SUBJECT, Bytes::new())
+        };
+        Some(with_retries(limit, request).await.is_ok())
+    }
+
     async fn close(&self) {
         if let Some(groups) = &self.groups {
             groups.close().await;

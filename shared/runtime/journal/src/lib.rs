@@ -130,6 +130,12 @@ pub trait Connection: Send + Sync {
         Ok(None)
     }
 
+    /// Waits until the backup has every stored event, and returns whether that happened in time. Returns `None` at once
+    /// unless the storage is a bucket, because only that is known to outlast the machine.
+    async fn await_backup(&self, _limit: std::time::Duration) -> Option<bool> {
+        None
+    }
+
     /// Flushes buffered messages and closes the connection.
     async fn close(&self);
 }

@@ -62,7 +62,7 @@ use crate::{
         ARCHIVE, LEGACY_BUDGETS, OBJECTS, REJECTED, StreamCount, TIMERS, event_filter, inbox,
     },
     legacy_budgets::LEGACY_BUDGETS_ROOT,
-    request::skill_subject,
+    request::{BACKUP_SUBJECT, skill_subject},
     turn::TURNS_ROOT,
 };
 
@@ -206,6 +206,7 @@ pub fn for_service(
     match service {
         Service::Executor => {
             publish.push("cp.skill.>".to_owned());
+            publish.push(BACKUP_SUBJECT.to_owned());
             subscribe.push(format!("{TURNS_ROOT}.>"));
         }
         // These services also write to executions, so they may request that the executor pause its appends.
@@ -398,6 +399,8 @@ pub fn archiver(user: &str, streams: StreamCount) -> Permissions {
     publish.extend([ARCHIVE, OBJECTS].map(|stream| format!("$JS.API.STREAM.PURGE.{stream}")));
     // Needed to find the running services before the storage changes.
     publish.push(CONNECTIONS_QUERY.to_owned());
+    // Needed to confirm a backup to an executor. The replies of workers have more tokens.
+    publish.push(format!("{}.*.*", inbox_prefix(Service::Executor.as_str())));
     // Needed to read storage usage and its limit.
     publish.push("$JS.API.INFO".to_owned());
     publish.extend([SERVERS_QUERY, HEALTH_QUERY].map(str::to_owned));
@@ -414,7 +417,10 @@ pub fn archiver(user: &str, streams: StreamCount) -> Permissions {
     Permissions {
         publish,
         deny_publish: denied_consumer_subjects(None),
-        subscribe: vec![format!("{}.>", inbox_prefix(user))],
+        subscribe: vec![
+            format!("{}.>", inbox_prefix(user)),
+            BACKUP_SUBJECT.to_owned(),
+        ],
         allow_responses: false,
     }
 }

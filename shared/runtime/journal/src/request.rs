@@ -12,6 +12,9 @@ use contracts::{
 
 use crate::Unavailable;
 
+/// The subject on which an executor asks for an immediate backup.
+pub(crate) const BACKUP_SUBJECT: &str = "cp.backup";
+
 /// A request to a process that serves a subject. It may be executed even if no reply arrives.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Request {

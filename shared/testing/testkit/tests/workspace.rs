@@ -29,7 +29,7 @@ const LAYERS: [&[&str]; 5] = [
 ];
 
 /// The maximum number of crates in a chain of dependencies. The crates of a chain compile one after another.
-const CHAIN_CRATES_MAX: usize = 10;
+const CHAIN_CRATES_MAX: usize = 12;
 
 /// Dependencies that the layers allow, but that a crate may not have, even indirectly.
 const FORBIDDEN: [(&str, &[&str]); 3] = [

@@ -82,6 +82,7 @@ impl Args {
         screen.line(
             "first repeat any revocations, holds and rule changes that were made after the backup",
         );
+        screen.line("a request that arrived after the backup is not listed, and runs again if its caller retries");
         if self.yes {
             return Ok(());
         }

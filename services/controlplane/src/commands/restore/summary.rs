@@ -53,7 +53,7 @@ impl Run {
                     lines.extend(self.describe_original());
                     lines.extend(self.describe_losses(restored));
                 }
-                Purpose::Drill => lines.push("this is a drill: the original is unaffected, and the copy is on hold and notifies nobody; delete it afterward".to_owned()),
+                Purpose::Drill => lines.push("this is a drill: the original is unaffected, and the copy is on hold and notifies nobody; delete it afterward, because erasures do not cover it".to_owned()),
                 Purpose::Erasure => {}
             }
             lines.extend_from_slice(&self.advice);

@@ -190,7 +190,15 @@ async fn an_earlier_time_revokes_later_grants_and_keeps_later_restrictions() {
     let data = data_in(place.path());
     restore(&lost.data(), &data, &["--at", "2020-01-01T00:00:00Z"])
         .exits(2)
-        .stderr_has("the original is fenced");
+        .stderr_has("the log begins at");
+    let settings = lost.path("storage/generations/1/settings");
+    let intact = fs::read(&settings).unwrap();
+    fs::write(&settings, "damaged").unwrap();
+    restore(&lost.data(), &data, &[])
+        .exits(1)
+        .stderr_has("is corrupt");
+    assert!(!lost.path("storage/fences").exists());
+    fs::write(&settings, intact).unwrap();
     restore(&lost.data(), &data, &["--at", &at])
         .exits(0)
         .stdout_has_all(&[

@@ -92,6 +92,9 @@ impl Saver {
                 let text = format!("the settings are not backed up yet: {}", failure.chain());
                 self.screen.note("warning", &text);
             }
+            if has_warned && saved.is_ok() {
+                self.screen.note("storage", "the settings are backed up");
+            }
             has_warned = saved.is_err();
             sleep(SCAN_INTERVAL).await;
         }

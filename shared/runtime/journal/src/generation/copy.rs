@@ -16,6 +16,17 @@ pub struct StoredArchive {
 }
 
 impl StoredArchive {
+    pub async fn verify(&self) -> Result<(), StorageError> {
+        for (&stream, &count) in &self.windows {
+            for index in 0..count {
+                self.generation
+                    .verify_segment(&window_file(stream, index))
+                    .await?;
+            }
+        }
+        Ok(())
+    }
+
     /// Verifies and copies the windows and their large payloads, without any erased content.
     pub async fn copy_to(
         &self,

@@ -65,3 +65,10 @@ impl From<StorageError> for ArchiveError {
         Unavailable::new("archive to the storage", CallError::from(error)).into()
     }
 }
+
+impl StorageError {
+    /// Returns whether the storage responded, but without an intact file.
+    pub fn is_damage(&self) -> bool {
+        matches!(self, Self::Missing { .. } | Self::Corrupt { .. })
+    }
+}

@@ -78,6 +78,16 @@ impl Generation {
         messages.ok_or_else(|| self.corrupt(name))
     }
 
+    /// Reads a segment and its large payloads.
+    pub(crate) async fn verify_segment(&self, name: &str) -> Result<(), StorageError> {
+        for message in self.read_segment(name).await? {
+            if let Some(digest) = message.raw.data_ref() {
+                self.object(&digest).await?;
+            }
+        }
+        Ok(())
+    }
+
     pub(crate) async fn contents(&self, name: &str) -> Result<Arc<Contents>, StorageError> {
         if let Some(cached) = lock(&self.cache.contents).get(name) {
             return Ok(Arc::clone(cached));

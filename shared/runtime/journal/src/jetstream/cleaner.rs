@@ -29,6 +29,7 @@ impl<'a> Cleaner<'a> {
     /// Runs one round. Call this after the first shipment, which it makes restorable, and then about once a minute.
     pub async fn tidy(&mut self) -> Result<(), StorageError> {
         let journal = &self.archiver.journal;
+        journal.binding().await?;
         let generation = journal.tier.generation().await?;
         generation.require_current().await?;
         let Some(newest) = RecoveryPoint::newest(&generation, self.points.back()).await? else {
@@ -43,6 +44,7 @@ impl<'a> Cleaner<'a> {
             self.archiver.discard_migrated().await?;
             self.has_discarded_parts = true;
         }
+        newest.delete_old_points(&generation).await?;
         self.points.push_back(newest);
         if self.points.len() > DELAY_ROUNDS
             && let Some(oldest) = self.points.pop_front()

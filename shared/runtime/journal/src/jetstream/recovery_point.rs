@@ -5,12 +5,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use contracts::{canonical::Digest, position::StreamId, time::Timestamp};
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Serialize, de::IgnoredAny};
 
 use super::journal::JetStreamJournal;
 use crate::generation::{Generation, StorageError, window_file};
 
 const POINTS: &str = "points";
+const POINTS_KEPT: u64 = 32;
 
 /// The folder of the files that later points replace.
 const RECENT: &str = "recent";
@@ -72,14 +73,37 @@ impl RecoveryPoint {
         generation: &Generation,
         known: Option<&Self>,
     ) -> Result<Option<Self>, StorageError> {
-        let names = generation.list(POINTS).await?;
-        let Some(number) = names.iter().filter_map(|it| number_of(it)).max() else {
+        let Some(number) = Self::newest_number(generation).await? else {
             return Ok(None);
         };
         match known.filter(|it| it.number == number) {
             Some(known) => Ok(Some(known.clone())),
             None => generation.read(&point_file(number)).await.map(Some),
         }
+    }
+
+    pub async fn newest_number(generation: &Generation) -> Result<Option<u64>, StorageError> {
+        let names = generation.list(POINTS).await?;
+        Ok(names.iter().filter_map(|it| number_of(it)).max())
+    }
+
+    /// Reads back the files that the archiver never verifies: the catalog, the incomplete windows and the queues.
+    pub async fn verify(&self, generation: &Generation) -> Result<(), StorageError> {
+        generation.read::<IgnoredAny>(&self.queues.list).await?;
+        for name in &self.queues.chunks {
+            generation.read::<IgnoredAny>(name).await?;
+        }
+        for index in 0..self.shipped(StreamId::Catalogue).windows {
+            generation
+                .read_segment(&window_file(StreamId::Catalogue, index))
+                .await?;
+        }
+        for shipped in self.streams.values() {
+            for name in &shipped.recent {
+                generation.read_segment(name).await?;
+            }
+        }
+        Ok(())
     }
 
     /// Returns `false` if another shipper has taken the number.
@@ -92,6 +116,18 @@ impl RecoveryPoint {
             .get(&stream.name())
             .cloned()
             .unwrap_or_default()
+    }
+
+    /// Deletes all but the last few points, because every shipment lists them.
+    pub async fn delete_old_points(&self, generation: &Generation) -> Result<(), StorageError> {
+        for name in generation.list(POINTS).await? {
+            if let Some(number) =
+                number_of(&name).filter(|it| *it < self.number.saturating_sub(POINTS_KEPT))
+            {
+                generation.delete(&point_file(number)).await?;
+            }
+        }
+        Ok(())
     }
 
     /// Deletes what neither this point nor a later one can refer to. A point refers only to the files of its
@@ -131,7 +167,7 @@ fn number_of(name: &str) -> Option<u64> {
 }
 
 impl JetStreamJournal {
-    /// Compares the backup with the broker. Returns `None` until the first backup is complete.
+    /// Verifies the newest part of the backup, and compares it with the broker. Returns `None` until the first backup is complete.
     pub async fn backup_status(&self) -> Result<Option<BackupStatus>, StorageError> {
         self.binding().await?;
         let generation = self.tier.generation().await?;
@@ -156,6 +192,7 @@ impl JetStreamJournal {
                 .map_or(0, |it| now.since_ms(it));
             status.lag_ms = status.lag_ms.max(age);
         }
+        point.verify(&generation).await?;
         Ok(Some(status))
     }
 }

@@ -2,10 +2,11 @@
 //!
 //! Any number of shippers can run at once. Their only shared state is the newest point.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, time::Duration};
 
 use contracts::{position::StreamId, time::Timestamp};
 use futures::{FutureExt as _, future::try_join_all};
+use tokio::time::Instant;
 
 use super::{
     archiver::Archiver,
@@ -14,9 +15,11 @@ use super::{
     snapshot::SnapshotClient,
 };
 use crate::{
+    Messaging as _,
     archive::LIVE_AGE_MIN,
     format_error_chain,
     generation::{Generation, StorageError, window_file},
+    request::{BACKUP_SUBJECT, Requests},
 };
 
 /// The number of segments at which those of an incomplete window are merged.
@@ -28,12 +31,16 @@ const CONCURRENT_STREAMS: usize = 4;
 /// How often timers, inboxes and consumer positions are saved. A restore delivers all later events again.
 const QUEUES_INTERVAL_MS: u64 = 60_000;
 
+/// How often the newest point is read back. If it is damaged, all live events are shipped again.
+const VERIFICATION_INTERVAL: Duration = Duration::from_mins(10);
+
 pub struct Shipper<'a> {
     journal: &'a JetStreamJournal,
     newest: Option<RecoveryPoint>,
     /// The connection epoch in which the backup was last compared with the broker.
     compared_in: Option<u64>,
     queues_checked_at: Option<Timestamp>,
+    verified_at: Option<Instant>,
 }
 
 impl<'a> Shipper<'a> {
@@ -43,7 +50,13 @@ impl<'a> Shipper<'a> {
             newest: None,
             compared_in: None,
             queues_checked_at: None,
+            verified_at: None,
         }
+    }
+
+    /// Subscribes to the requests of [`crate::Connection::await_backup`]. Respond to each after a later [`Self::ship`].
+    pub async fn requests(&self) -> Result<Box<dyn Requests>, StorageError> {
+        Ok(self.journal.serve(BACKUP_SUBJECT, "shippers").await?)
     }
 
     /// Returns once the backup contains every event that was stored before the call. [`Archiver::migrate`] must have
@@ -68,7 +81,7 @@ impl<'a> Shipper<'a> {
     async fn extend(&mut self, generation: &Generation) -> Result<bool, StorageError> {
         let journal = self.journal;
         let epoch = journal.link.epoch();
-        let previous = RecoveryPoint::newest(generation, self.newest.as_ref()).await?;
+        let (number, previous) = self.predecessor(generation).await?;
         let mut shipped = BTreeMap::new();
         for stream in journal.count.streams() {
             shipped.insert(
@@ -89,7 +102,6 @@ impl<'a> Shipper<'a> {
                 }
             }
         }
-        let number = previous.as_ref().map_or(1, |it| it.number + 1);
         // The order is that of a full backup: queues, executions, and then the catalog that they refer to.
         let queues = self.save_queues(generation, number, queues).await?;
         let taken_at = journal.time.now(&journal.link).await?;
@@ -129,6 +141,42 @@ impl<'a> Shipper<'a> {
         }
         self.compared_in = Some(epoch);
         Ok(true)
+    }
+
+    /// Returns the number of the next point, and the point that it can build on.
+    async fn predecessor(
+        &mut self,
+        generation: &Generation,
+    ) -> Result<(u64, Option<RecoveryPoint>), StorageError> {
+        let is_due = self
+            .verified_at
+            .is_none_or(|it| it.elapsed() >= VERIFICATION_INTERVAL);
+        if is_due {
+            self.newest = None;
+        }
+        let error = match RecoveryPoint::newest(generation, self.newest.as_ref()).await {
+            Ok(None) => return Ok((1, None)),
+            Ok(Some(point)) if !is_due => return Ok((point.number + 1, Some(point))),
+            Ok(Some(point)) => {
+                let Err(error) = point.verify(generation).await else {
+                    self.verified_at = Some(Instant::now());
+                    return Ok((point.number + 1, Some(point)));
+                };
+                // An old copy of the broker must not replace even a damaged backup.
+                for stream in self.journal.count.streams() {
+                    self.first_lost_window(generation, stream, &point.shipped(stream))
+                        .await?;
+                }
+                error
+            }
+            Err(error) => error,
+        };
+        if !error.is_damage() {
+            return Err(error);
+        }
+        tracing::error!(%error, "the backup is damaged, and is written again from the broker");
+        let newest = RecoveryPoint::newest_number(generation).await?;
+        Ok((newest.unwrap_or(0) + 1, None))
     }
 
     async fn save_queues(

@@ -17,7 +17,7 @@ use super::{
     settings::binding_of,
 };
 use crate::{
-    generation::{Binding, Fence, Generation, StorageError},
+    generation::{Binding, Fence, Generation, Location, StorageError},
     layout::ARCHIVE,
 };
 
@@ -51,6 +51,12 @@ impl Tier {
 
     pub fn is_bound(&self) -> bool {
         lock(&self.binding).is_some()
+    }
+
+    pub fn is_bucket(&self) -> bool {
+        lock(&self.binding)
+            .as_ref()
+            .is_some_and(|it| matches!(it.settings.location, Location::Bucket(_)))
     }
 
     pub fn has_moved(&self) -> bool {

@@ -130,7 +130,7 @@ async fn the_backup_follows_a_broker_that_has_lost_its_newest_events() {
         server.kill9().await;
         let changed = Command::new("sh")
             .args(["-c", change])
-            .current_dir(server.directory())
+            .current_dir(server.directory().join("data"))
             .status();
         assert!(changed.unwrap().success());
         server.restart().await;
@@ -180,4 +180,35 @@ async fn a_fenced_installation_cannot_ship_purge_or_displace_its_successor() {
     ));
     assert!(world.journal().await.fence().await.unwrap().is_some());
     assert!(restored.journal().await.fence().await.unwrap().is_none());
+}
+
+#[tokio::test]
+async fn a_damaged_backup_is_reported_and_written_again() {
+    let world = World::one_server(1).await;
+    let place = Place::new();
+    let generation = place.attach(&world).await;
+    let journal = JetStreamJournal::connect(&ConnectOptions::new(url(&world), "test"))
+        .await
+        .unwrap();
+    written(&world, 1).await;
+    world.archive(STREAM).await;
+    let admin = admin(&world).await;
+    admin.ship().await.unwrap();
+    for folder in ["recent", "points"] {
+        for file in fs::read_dir(place.file(folder)).unwrap() {
+            fs::write(file.unwrap().path(), "damaged").unwrap();
+        }
+        assert!(journal.backup_status().await.unwrap_err().is_damage());
+        admin.ship().await.unwrap();
+        assert_eq!(journal.backup_status().await.unwrap().unwrap().pending, 0);
+    }
+    assert_eq!(
+        messages(&restore(&generation).await.0).await,
+        messages(&world).await
+    );
+
+    let recovery = Recovery::open(generation).await.unwrap();
+    recovery.verify().await.unwrap();
+    fs::remove_file(place.file("log/CONTROL_PLANE_00/0000000000")).unwrap();
+    assert!(recovery.verify().await.unwrap_err().is_damage());
 }

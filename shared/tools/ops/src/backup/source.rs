@@ -49,6 +49,35 @@ impl Source {
         Ok(Self::Storage(Box::new(recovery)))
     }
 
+    /// Fails if a file is damaged, or if the log did not exist at the time `at`. A restore that cannot succeed must not
+    /// stop the original.
+    pub async fn verify(&self, at: Option<Timestamp>) -> Result<(), Failure> {
+        let verified = match self {
+            Self::Full { archive: None, .. } => Ok(()),
+            Self::Full {
+                archive: Some(archive),
+                ..
+            } => archive.verify().await,
+            Self::Storage(recovery) => {
+                if let Some(at) = at
+                    && let Some(created_at) = recovery.created_at().await.map_err(failure)?
+                    && at < created_at
+                {
+                    return Err(Failure::Usage(format!(
+                        "the log begins at {created_at}: specify a later time with `--at`"
+                    )));
+                }
+                recovery.verify().await
+            }
+        };
+        match verified {
+            Err(error) if error.is_damage() => Err(Failure::Unsuccessful(format!(
+                "{error}, so nothing was changed: put back an intact copy of that file, or restore another backup"
+            ))),
+            verified => verified.map_err(failure),
+        }
+    }
+
     /// The source contains every event that was stored before this time.
     pub fn taken_at(&self) -> Timestamp {
         match self {

@@ -46,7 +46,10 @@ impl Takeover {
             let is_original = source
                 .original()
                 .is_some_and(|it| it.installation == occupant.installation);
-            if !is_original || purpose == Purpose::Drill {
+            if is_original && purpose == Purpose::Drill {
+                return Err(Failure::Usage("a drill cannot write to the original's storage: omit `--storage`, or specify a new location".to_owned()));
+            }
+            if !is_original {
                 return Err(Failure::Usage(format!(
                     "the storage `{}` belongs to another installation: specify a new location with `--storage`",
                     target.location

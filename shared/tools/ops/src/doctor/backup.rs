@@ -34,6 +34,7 @@ pub enum Backup {
     /// This machine lacks the storage's directory, key or credentials.
     Elsewhere(String),
     Unusable(String),
+    Damaged(String),
     Fenced(String),
     Incomplete,
     Shipped(BackupStatus),
@@ -105,6 +106,8 @@ async fn inspect(setup: &Setup, journal: &JetStreamJournal, binding: &Binding) -
     let is_host = setup.directory.is_some() || Path::new(PACKAGED_STORE).exists();
     if !is_host && (lacks_secret || lacks_directory) {
         Backup::Elsewhere(format_error_chain(&error))
+    } else if matches!(error, StorageError::Corrupt { .. }) {
+        Backup::Damaged(error.to_string())
     } else {
         Backup::Unusable(format_error_chain(&error))
     }
@@ -119,6 +122,10 @@ pub fn evaluate(location: &Location, backup: &Backup) -> Finding {
         Backup::Unusable(cause) => Finding::problem(
             format!("the storage `{location}` is unusable: {cause}"),
             "check its server or disk, its credentials and its key",
+        ),
+        Backup::Damaged(cause) => Finding::problem(
+            format!("the backup cannot be restored: {cause}"),
+            "a projector rewrites recent files within 10 minutes, and when it starts",
         ),
         Backup::Fenced(reason) => Finding::problem_without_advice(reason),
         Backup::Incomplete => Finding::warning(

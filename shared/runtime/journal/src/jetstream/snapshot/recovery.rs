@@ -94,6 +94,29 @@ impl Recovery {
         Ok(recovery)
     }
 
+    /// Reads every file that a restore needs.
+    pub async fn verify(&self) -> Result<(), StorageError> {
+        let generation = &self.archive.generation;
+        generation.saved_settings().await?;
+        for name in self.chunks.values().flatten() {
+            generation.read::<Bytes>(name).await?;
+        }
+        for name in self.segments.values().flatten() {
+            generation.verify_segment(name).await?;
+        }
+        self.archive.verify().await
+    }
+
+    /// Returns when the catalog's first event was stored.
+    pub async fn created_at(&self) -> Result<Option<Timestamp>, StorageError> {
+        let segments = self.segments.get(&StreamId::Catalogue.name());
+        let Some(first) = segments.and_then(|it| it.first()) else {
+            return Ok(None);
+        };
+        let messages = self.archive.generation.read_segment(first).await?;
+        Ok(messages.first().and_then(|it| it.stored_at))
+    }
+
     /// Creates the stream of one of the snapshots, like [`SnapshotClient::restore`].
     pub async fn load(
         &self,
