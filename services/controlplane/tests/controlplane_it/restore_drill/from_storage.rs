@@ -89,7 +89,11 @@ async fn a_restore_fences_the_original_and_keeps_its_spending_and_slots() {
         .stderr_has("--storage-key");
     restore(storage, &original.data(), &["--storage-key", &key]).exits(2);
     restore(&original.data(), &place.path().join("drill"), &["--drill"]).exits(0);
-    assert!(!storage.join("fences").exists() && !storage.join("generations/2").exists());
+    assert!(!storage.join("fences").exists());
+    assert_eq!(
+        fs::read_dir(storage.join("generations")).unwrap().count(),
+        1
+    );
 
     let checkpoint_key = original.path("secrets/checkpoints.pem");
     restore(
