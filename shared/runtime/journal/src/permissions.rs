@@ -156,11 +156,7 @@ pub fn for_service(
     if service == Service::Projector {
         subscribe.push(format!("{PROGRESS_ROOT}.>"));
         // The projector reports each service's backlog to operators.
-        publish.extend(log_consumers().flat_map(|(service, purpose, event)| {
-            let consumer = name_for(service, purpose, event);
-            let streams = streams.streams_of(event).into_iter();
-            streams.map(move |id| format!("$JS.API.CONSUMER.INFO.{}.{consumer}", id.name()))
-        }));
+        publish.extend(consumer_info_subjects(streams));
     }
     if service == Service::Executor {
         // The order of timers is the queue of a concurrency limit.
@@ -350,18 +346,17 @@ pub fn installer(user: &str) -> Permissions {
     }
 }
 
-const SNAPSHOT_SUBJECTS: [&str; 5] = [
+const SNAPSHOT_SUBJECTS: [&str; 4] = [
     "$JS.API.STREAM.NAMES",
     "$JS.API.STREAM.INFO.*",
     "$JS.API.STREAM.SNAPSHOT.*",
     "$JS.SNAPSHOT.ACK.>",
-    "$JS.API.CONSUMER.LIST.*",
 ];
 
 /// Returns the permissions for backups: export streams and read consumer positions.
 pub fn backup(user: &str) -> Permissions {
     let mut publish = SNAPSHOT_SUBJECTS.map(str::to_owned).to_vec();
-    publish.extend([ACCOUNT_QUERY, HEALTH_QUERY].map(str::to_owned));
+    publish.extend(["$JS.API.CONSUMER.LIST.*", ACCOUNT_QUERY, HEALTH_QUERY].map(str::to_owned));
     publish.push(access::command_subject(AccessKind::Backup));
     // Needed to count the windows in the storage.
     publish.push(format!("$JS.API.STREAM.MSG.GET.{ARCHIVE}"));
@@ -394,6 +389,7 @@ pub fn archiver(user: &str, streams: StreamCount) -> Permissions {
     let mut publish = read_subjects(streams);
     publish.extend(follow_subjects(streams));
     publish.extend([PARTS_ROOT, SEALS_ROOT].map(|root| format!("{root}.>")));
+    publish.extend(consumer_info_subjects(streams));
     // Needed for the continuous backup, and to remove what has moved to the storage.
     publish.extend(SNAPSHOT_SUBJECTS.map(str::to_owned));
     publish.extend([ARCHIVE, OBJECTS].map(|stream| format!("$JS.API.STREAM.PURGE.{stream}")));
@@ -408,10 +404,6 @@ pub fn archiver(user: &str, streams: StreamCount) -> Permissions {
         if matches!(id, StreamId::Log(_)) {
             let stream = id.name();
             publish.push(format!("$JS.API.STREAM.PURGE.{stream}"));
-            publish.extend(execution_consumers().map(|(service, purpose, event)| {
-                let consumer = name_for(service, purpose, event);
-                format!("$JS.API.CONSUMER.INFO.{stream}.{consumer}")
-            }));
         }
     }
     Permissions {
@@ -436,6 +428,14 @@ pub fn events_reader(workspace: Option<&WorkspaceId>) -> Permissions {
         subscribe: vec![subject],
         ..Permissions::default()
     }
+}
+
+fn consumer_info_subjects(streams: StreamCount) -> impl Iterator<Item = String> {
+    log_consumers().flat_map(move |(service, purpose, event)| {
+        let consumer = name_for(service, purpose, event);
+        let streams = streams.streams_of(event).into_iter();
+        streams.map(move |id| format!("$JS.API.CONSUMER.INFO.{}.{consumer}", id.name()))
+    })
 }
 
 fn read_subjects(streams: StreamCount) -> Vec<String> {

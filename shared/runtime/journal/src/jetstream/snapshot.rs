@@ -44,6 +44,7 @@ use crate::layout::{
 };
 use crate::{
     Unavailable,
+    delivery::{log_consumers, name_for},
     erased::Redaction,
     generation::{Binding, StorageError},
 };
@@ -151,6 +152,35 @@ pub struct Consumer {
     has_backlog: bool,
     #[serde(skip)]
     is_connected: bool,
+}
+
+#[derive(Deserialize)]
+struct ConsumerInfo {
+    name: String,
+    config: Value,
+    ack_floor: Floor,
+    num_pending: u64,
+    num_ack_pending: u64,
+    num_waiting: u64,
+    #[serde(default)]
+    push_bound: bool,
+}
+
+#[derive(Deserialize)]
+struct Floor {
+    stream_seq: u64,
+}
+
+impl From<ConsumerInfo> for Consumer {
+    fn from(info: ConsumerInfo) -> Self {
+        Self {
+            name: info.name,
+            config: info.config,
+            acknowledged: info.ack_floor.stream_seq,
+            has_backlog: info.num_pending + info.num_ack_pending > 0,
+            is_connected: info.push_bound || info.num_waiting > 0,
+        }
+    }
 }
 
 impl Consumer {
@@ -271,24 +301,9 @@ impl SnapshotClient {
         #[derive(Deserialize)]
         struct Page {
             total: usize,
-            consumers: Option<Vec<Info>>,
+            consumers: Option<Vec<ConsumerInfo>>,
             /// Consumers whose leaders did not respond.
             missing: Option<Vec<String>>,
-        }
-        #[derive(Deserialize)]
-        struct Info {
-            name: String,
-            config: Value,
-            ack_floor: Floor,
-            num_pending: u64,
-            num_ack_pending: u64,
-            num_waiting: u64,
-            #[serde(default)]
-            push_bound: bool,
-        }
-        #[derive(Deserialize)]
-        struct Floor {
-            stream_seq: u64,
         }
         // A work queue contains only unacknowledged messages, so its consumers have no position to save.
         if !matches!(Stage::of(stream), Stage::Log | Stage::Catalogue) {
@@ -316,17 +331,36 @@ impl SnapshotClient {
             let durable = found
                 .into_iter()
                 .filter(|it| it.config.get("durable_name").is_some());
-            consumers.extend(durable.map(|it| Consumer {
-                name: it.name,
-                config: it.config,
-                acknowledged: it.ack_floor.stream_seq,
-                has_backlog: it.num_pending + it.num_ack_pending > 0,
-                is_connected: it.push_bound || it.num_waiting > 0,
-            }));
+            consumers.extend(durable.map(Consumer::from));
             if is_last {
                 return Ok(consumers);
             }
         }
+    }
+
+    /// Like [`Self::consumers`], but asks for those of this release by name. A user that may create consumers must not
+    /// list them, because it could then modify those of other readers.
+    pub async fn service_consumers(&self, stream: &str) -> Result<Vec<Consumer>, SnapshotError> {
+        let mut consumers = Vec::new();
+        for (service, purpose, event) in log_consumers() {
+            let stage = if event.aggregate().in_catalogue() {
+                Stage::Catalogue
+            } else {
+                Stage::Log
+            };
+            if Stage::of(stream) == stage {
+                let name = name_for(service, purpose, event);
+                let info = self
+                    .link
+                    .consumer::<ConsumerInfo>(stream, &name, READ_TIMEOUT)
+                    .await;
+                let info = info.map_err(|error| {
+                    broker_error(&format!("describe the consumer `{name}`"), error)
+                })?;
+                consumers.extend(info.map(Consumer::from));
+            }
+        }
+        Ok(consumers)
     }
 
     /// Exports a stream without its consumers.

@@ -139,7 +139,7 @@ async fn has_connected_consumer(client: &SnapshotClient) -> Result<bool, Snapsho
     for stream in client.streams().await? {
         if matches!(Stage::of(&stream), Stage::Log | Stage::Catalogue)
             && client
-                .consumers(&stream)
+                .service_consumers(&stream)
                 .await?
                 .iter()
                 .any(Consumer::is_connected)

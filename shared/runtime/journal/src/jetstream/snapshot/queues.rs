@@ -104,7 +104,7 @@ impl SnapshotClient {
             .call_api(&format!("STREAM.INFO.{stream}"), &Value::Null)
             .await?;
         Ok(Snapshot {
-            consumers: self.consumers(&stream).await?,
+            consumers: self.service_consumers(&stream).await?,
             stream,
             config: info.config,
             state: Value::Null,
