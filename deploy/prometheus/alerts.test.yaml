@@ -168,6 +168,21 @@ tests:
         eval_time: 14m
         exp_samples: []
 
+  - name: erased data is deleted after its deadline
+    interval: 15s
+    input_series:
+      - { series: 'control_plane_erasure_deadline_seconds{service="projector"}', values: 0x12 420x36 0x20 }
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 6m
+        exp_samples: []
+      - expr: *firing
+        eval_time: 11m
+        exp_samples: [{ labels: '{alertname="ControlPlaneErasureOverdue"}', value: 1 }]
+      - expr: *firing
+        eval_time: 16m
+        exp_samples: []
+
   - name: the account has used more than half of its limit
     interval: 15s
     input_series:

@@ -139,6 +139,17 @@ groups:
             Check the projector's log for the reason, and the storage's availability, free space and credentials. Unless
             another projector succeeds, newer events exist only in the broker. The backup catches up automatically.
 
+      - alert: ControlPlaneErasureOverdue
+        expr: time() - min by (job) (control_plane_erasure_deadline_seconds > 0) > 0
+        for: 2m
+        labels: { severity: ticket }
+        annotations:
+          summary: "The deletion of erased data is {{ $value | humanizeDuration }} overdue"
+          action: >-
+            Run `controlplane doctor`, and `controlplane erasure list` in the affected workspace for the reason. The
+            data is unreadable, but its bytes remain. Deletion resumes once all brokers and the storage are available.
+            An erased schedule needs `controlplane erase --due`.
+
       - alert: ControlPlanePostgresFailing
         # The range covers the moments in which a failing replica is on standby.
         expr: max by (job) (max_over_time(control_plane_postgres_failing[2m])) == 1

@@ -1,7 +1,7 @@
 //! The projector, which builds a SQL read model from the log and serves queries from both.
 //!
 //! Individual executions are folded directly from the log. Lists come from SQL and report the log position they
-//! reflect. The projector deliberately makes no decisions and has no state that is not in the log, so the database
+//! reflect. The projector decides only what to erase, and has no state that is not in the log, so the database
 //! can be deleted and rebuilt at any time. It also runs the optional PostgreSQL projection of [`warehouse`].
 //!
 //! * [`projection`]: applying each event in the log to the read model exactly once
@@ -9,11 +9,13 @@
 //! * [`effects`]: the effects and rejections that approvers are warned about
 //! * `comparisons`: records their number for Slack messages
 //! * `interruption`: whether a task's call needed a person, for the statistics
-//! * [`database`]: the SQLite read model; `outdated`: replaces it after a restore or an erasure
+//! * [`database`]: the SQLite read model; `outdated`: replaces it after a restore or a missed erasure
+//! * `search_index`: lets an erasure search skip most of the log
 //! * [`excerpt`]: truncated inputs for lists
 //! * [`read_position`]: waiting for a log position
 //! * [`archiver`]: sealing and purging events that have left the log's live window
 //! * `backup`: the continuous backup to the storage
+//! * [`eraser`]: erasing requested and expired data
 //! * [`store`]: broker storage usage
 //! * [`ownership`], [`payload_access`]: which executions and payloads a caller can see
 //! * `secrets`: loads the secrets that views mask
@@ -31,6 +33,7 @@ mod comparisons;
 pub mod console;
 pub mod database;
 pub mod effects;
+pub mod eraser;
 pub mod excerpt;
 mod external_planners;
 pub mod feed;
@@ -50,6 +53,7 @@ pub mod query;
 mod query_context;
 pub mod query_response;
 pub mod read_position;
+mod search_index;
 mod search_terms;
 mod secrets;
 mod store;
@@ -74,12 +78,14 @@ use host::process::Host;
 
 use crate::{
     database::{Database, read::Reader},
+    eraser::Eraser,
     feed::Feeds,
     limiter::QueryLimiter,
     projection::Projection,
     query::policy::engines::Engines,
     query_context::Api,
     read_position::{ReadPosition, Waiters},
+    search_index::SearchIndex,
     workers::Workers,
 };
 
@@ -115,12 +121,28 @@ pub async fn start(host: Arc<Host>, config: Config) -> anyhow::Result<Work> {
         Arc::clone(&waiters),
     )
     .await?;
+    let filter_sender = projection.filter_sender();
+    let search_index = SearchIndex::new(signer.as_ref(), readers.clone(), filter_sender);
     let reader = Reader::new(readers, Arc::clone(&host.journal));
     let (queue, comparing) = comparisons::Queue::start(Arc::clone(&host), reader.clone());
     let projection = projection.with_comparisons(queue);
     // It ends with the projection, which owns its queue.
     tokio::spawn(comparing);
-    let archiving = archiver::run(Arc::clone(&host), archiver_options, positions.clone());
+    let eraser = Eraser::new(
+        Arc::clone(&host),
+        &config.archive,
+        query::evidence::load_signer(&config.checkpoints)?,
+        reader.clone(),
+        positions.clone(),
+        projection.scrubbed(),
+    )?;
+    let eraser_status = eraser.status();
+    let archiving = archiver::run(
+        Arc::clone(&host),
+        archiver_options,
+        positions.clone(),
+        eraser,
+    );
     if let Some(postgres) = postgres {
         // Nothing waits for this task, so PostgreSQL cannot delay queries, archiving or shutdown.
         tokio::spawn(postgres.run(positions.clone()));
@@ -138,9 +160,11 @@ pub async fn start(host: Arc<Host>, config: Config) -> anyhow::Result<Work> {
         reader,
         read_position: ReadPosition::new(positions, streams, waiters, end),
         feeds,
+        search_index,
         engines: Engines::default(),
         workers: Workers::default(),
         signer,
+        eraser_status,
         limiter: QueryLimiter::new(api::QUERY_LIMITS),
     };
     let routes = api::routes(Arc::new(api));

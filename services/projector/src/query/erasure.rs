@@ -8,27 +8,35 @@ use auth::principals::Principal;
 use compiler::{input::one_finding, schema::findings::INVALID_VALUE};
 use contracts::{
     erasure::Target,
+    event::Event,
     ids::WorkspaceId,
     operations::{
         access::{Access, AccessKind},
         erasure::{
-            ErasureCandidate, ListInput, ListOutput, PreviewInput, PreviewOutput, TARGETS_MAX,
+            ErasureCandidate, ErasureRequest, ErasureStatus, ListInput, ListOutput, PreviewInput,
+            PreviewOutput, TARGETS_MAX,
         },
     },
-    position::Positions,
+    position::{Position, Positions},
     problem::{Code, Problem},
+    record::RecordedEvent,
     registry::Grant,
     subject::{AggregateId, AggregateKind},
 };
 use domain::{catalogue::Catalogue, erasure::Obstacle, retention::Retention};
 use erasure::{
-    assessment::{Assessor, Unprocessed},
+    assessment::{Assessor, Blocker, Unprocessed},
+    receipt::Receipt,
     search::Match,
     target::{Lookup, look_up},
 };
+use journal::{
+    erased::Hidden,
+    history::{LoadError, ReadConsistency},
+};
 
 use self::search::Place;
-use crate::{log, query_context::Api};
+use crate::{eraser::status::Delay, log, query_context::Api};
 
 pub async fn preview(
     api: &Api,
@@ -39,6 +47,7 @@ pub async fn preview(
     let invalid = |message: String| Err(one_finding("/targets", INVALID_VALUE, message));
     let permit = api.limiter.acquire(principal).await?;
     let inspector = Inspector::load(api, principal).await?;
+    inspector.catch_up().await?;
     let mut items = Vec::new();
     let mut next_cursor = None;
     let mut matched_values = None;
@@ -98,44 +107,42 @@ pub async fn list(
     let _permit = api.limiter.acquire(principal).await?;
     let inspector = Inspector::load(api, principal).await?;
     let requests = &inspector.retention.requests;
-    let position = Some(inspector.position.clone());
-    let Some(name) = input.name else {
-        return Ok(ListOutput {
-            items: requests.list(),
-            obstacles: None,
-            position,
-        });
+    let items = match &input.name {
+        Some(name) => vec![requests.get(name)?],
+        None => requests.list(),
     };
-    let pending: Vec<_> = requests
-        .pending()
-        .filter(|it| it.1.name == name)
-        .take(TARGETS_MAX)
-        .collect();
-    let mut obstacles = Vec::new();
-    for (target, request) in pending {
-        let mut candidate = match inspector.inspect(target, request.include_unresolved).await {
-            // The target no longer exists, and the next run will record that.
-            Err(problem)
-                if matches!(
-                    problem.code,
-                    Code::ExecutionNotFound | Code::TaskNotFound | Code::ErasureNotFound
-                ) =>
-            {
-                continue;
+    let named = input.name.and(items.first());
+    let mut delay = None;
+    if items.iter().any(|it| !it.pending.is_empty()) {
+        delay = api
+            .eraser_status
+            .delay(&principal.workspace, api.host.now());
+    }
+    if delay.is_none() {
+        delay = inspector.deletion_delay(named).await?;
+    }
+    if delay.is_none() && named.is_none() && inspector.retention.period.is_some() {
+        let failure = api.eraser_status.expiry_delay(&principal.workspace);
+        delay = failure.map(|it| it.to_string());
+    }
+    let mut obstacles = None;
+    let mut receipt = None;
+    if let Some(request) = named {
+        receipt = inspector.receipt(request).await?;
+        obstacles = Some(match inspector.obstacles(request).await {
+            Err(problem) if problem.code == Code::PositionNotReached => {
+                delay = Some(Delay::CatchingUp.to_string());
+                Vec::new()
             }
-            candidate => candidate?,
-        };
-        candidate.obstacle = inspector
-            .assessor()
-            .lapse(request)
-            .map(|it| it.to_string())
-            .or(candidate.obstacle);
-        obstacles.extend(candidate.obstacle.is_some().then_some(candidate));
+            found => found?,
+        });
     }
     Ok(ListOutput {
-        items: vec![requests.get(&name)?],
-        obstacles: Some(obstacles),
-        position,
+        items,
+        obstacles,
+        receipt,
+        delay,
+        position: Some(inspector.position),
     })
 }
 
@@ -173,6 +180,100 @@ impl<'a> Inspector<'a> {
         }
     }
 
+    /// Waits for the read model, which lists the histories of a target.
+    async fn catch_up(&self) -> Result<(), Problem> {
+        let host = &self.api.host;
+        let end = log::end_positions(host, host.journal.streams()).await?;
+        self.api.read_position.wait_for(Some(&end)).await
+    }
+
+    async fn obstacles(&self, request: &ErasureRequest) -> Result<Vec<ErasureCandidate>, Problem> {
+        let pending: Vec<_> = self
+            .retention
+            .requests
+            .pending()
+            .filter(|it| it.1.name == request.name)
+            .take(TARGETS_MAX)
+            .collect();
+        if !pending.is_empty() {
+            self.catch_up().await?;
+        }
+        let mut obstacles = Vec::new();
+        for (target, request) in pending {
+            let mut candidate = match self.inspect(target, request.include_unresolved).await {
+                // The target no longer exists, and the eraser will record that.
+                Err(problem)
+                    if matches!(
+                        problem.code,
+                        Code::ExecutionNotFound
+                            | Code::TaskNotFound
+                            | Code::ScheduleNotFound
+                            | Code::ErasureNotFound
+                    ) =>
+                {
+                    continue;
+                }
+                candidate => candidate?,
+            };
+            if let Some(lapse) = self.assessor().lapse(request) {
+                candidate.obstacle = Some(lapse.to_string());
+            }
+            if candidate.is_target && candidate.obstacle.is_some() {
+                obstacles.push(candidate);
+            }
+        }
+        Ok(obstacles)
+    }
+
+    /// Returns why the bytes of one request, or of the whole workspace, are not being deleted.
+    async fn deletion_delay(
+        &self,
+        request: Option<&ErasureRequest>,
+    ) -> Result<Option<String>, Problem> {
+        if self.retention.deleting().is_empty() || request.is_some_and(|it| it.delete_by.is_none())
+        {
+            return Ok(None);
+        }
+        let hidden = self.api.host.journal.hidden().await;
+        let obstacle = hidden.map_err(|it| log::unavailable(&it))?.obstacle;
+        if obstacle.as_deref() != Some(Hidden::IN_CATALOGUE) {
+            return Ok(obstacle);
+        }
+        // That obstacle is reported for the whole log, but delays only the records of schedules.
+        let mut requested = BTreeSet::<Target>::new();
+        for (_, recorded) in self.history().await? {
+            if let Event::ErasureRequested(event) = &recorded.event
+                && request.is_none_or(|it| it.name == event.name)
+            {
+                requested.extend(&event.targets);
+            } else if let Event::ErasureRecorded(record) = &recorded.event
+                && self.retention.deleting().contains_key(&recorded.version())
+                && !record.schedules.is_empty()
+                && !record.fulfilled.is_disjoint(&requested)
+            {
+                return Ok(obstacle);
+            }
+        }
+        Ok(None)
+    }
+
+    async fn history(&self) -> Result<Vec<(Position, RecordedEvent)>, Problem> {
+        let erasures = AggregateId::erasures(self.workspace.clone());
+        log::history(&self.api.host, &erasures, ReadConsistency::Confirmed).await
+    }
+
+    async fn receipt(&self, request: &ErasureRequest) -> Result<Option<String>, Problem> {
+        let Some(signer) = &self.api.signer else {
+            return Ok(None);
+        };
+        if request.status != ErasureStatus::Completed {
+            return Ok(None);
+        }
+        let history = self.history().await?;
+        let receipt = Receipt::of(request, history.iter().map(|it| &it.1));
+        Ok(receipt.map(|it| it.sign(signer)))
+    }
+
     async fn inspect(
         &self,
         target: Target,
@@ -184,29 +285,28 @@ impl<'a> Inspector<'a> {
             .map_err(log::load_error)?
         {
             Lookup::Found => {}
-            Lookup::Erased => return Ok(not_a_target(target.to_string(), "it was already erased")),
+            Lookup::Erased => return Ok(already_erased(target)),
             Lookup::Invalid(problem) => return Err(problem),
         }
-        let members = self.members(target).await?;
-        let obstacle = match members.first() {
+        let found = self.api.reader.members(self.workspace, target).await?;
+        // The target itself can be newer than the read model.
+        let own = target.history(self.workspace);
+        let mut members = Vec::from_iter(&own);
+        members.extend(found.iter().skip(1).map(|it| &it.history));
+        let obstacle = match &own {
             None => assessor.hold_on(None).map(|it| it.to_string()),
             Some(root) => {
-                let assessed = assessor
-                    .group(
-                        root,
-                        &members.iter().collect::<Vec<_>>(),
-                        includes_unresolved,
-                    )
-                    .await
-                    .map_err(log::load_error)?;
-                members
-                    .iter()
-                    .zip(assessed)
-                    .find_map(|(member, it)| match it {
-                        Ok(_) | Err(Obstacle::Related(_)) => None,
-                        Err(obstacle) if member.id() == root.id() => Some(obstacle.to_string()),
-                        Err(obstacle) => Some(format!("execution {}: {obstacle}", member.id())),
-                    })
+                let assessed = match assessor.group(root, &members, includes_unresolved).await {
+                    Err(LoadError::Erased(_)) => return Ok(already_erased(target)),
+                    assessed => assessed.map_err(log::load_error)?,
+                };
+                Blocker::find(&members, &assessed).map(|Blocker { history, obstacle }| {
+                    if history.id() == root.id() {
+                        obstacle.to_string()
+                    } else {
+                        format!("execution {}: {obstacle}", history.id())
+                    }
+                })
             }
         };
         let executions = members
@@ -222,46 +322,10 @@ impl<'a> Inspector<'a> {
             is_partial: None,
         })
     }
+}
 
-    /// Returns the histories of a target, starting with its own.
-    async fn members(&self, target: Target) -> Result<Vec<AggregateId>, Problem> {
-        let Api {
-            host,
-            reader,
-            read_position,
-            ..
-        } = self.api;
-        let mut members = Vec::from_iter(target.history(self.workspace));
-        if let Target::Task(task) = target {
-            read_position
-                .wait_for(Some(
-                    &log::end_positions(host, host.journal.streams()).await?,
-                ))
-                .await?;
-            let executions = reader.executions_of_task(self.workspace, task).await?;
-            members.extend(
-                executions
-                    .into_iter()
-                    .map(|it| AggregateId::execution(self.workspace.clone(), it)),
-            );
-        }
-        for execution in members
-            .iter()
-            .filter_map(AggregateId::execution_id)
-            .collect::<Vec<_>>()
-        {
-            let incidents = AggregateId::incident(self.workspace.clone(), &execution.to_string());
-            if host
-                .journal
-                .exists(&incidents)
-                .await
-                .map_err(|it| log::load_error(it.into()))?
-            {
-                members.push(incidents);
-            }
-        }
-        Ok(members)
-    }
+fn already_erased(target: Target) -> ErasureCandidate {
+    not_a_target(target.to_string(), "it was already erased")
 }
 
 fn not_a_target(id: String, obstacle: &str) -> ErasureCandidate {

@@ -24,6 +24,28 @@ pub type Unprocessed = BTreeMap<StreamId, u64>;
 
 pub type Assessment = Result<Erasable, Obstacle>;
 
+/// The history that keeps its group from being erased.
+pub struct Blocker {
+    pub history: AggregateId,
+    pub obstacle: Obstacle,
+}
+
+impl Blocker {
+    /// Finds the first in the result of [`Assessor::group`].
+    pub fn find(members: &[&AggregateId], assessed: &[Assessment]) -> Option<Self> {
+        members
+            .iter()
+            .zip(assessed)
+            .find_map(|(&history, it)| match it {
+                Ok(_) | Err(Obstacle::Related(_)) => None,
+                Err(obstacle) => Some(Self {
+                    history: history.clone(),
+                    obstacle: obstacle.clone(),
+                }),
+            })
+    }
+}
+
 #[derive(Clone, Copy)]
 pub struct Assessor<'a> {
     pub journal: &'a dyn Journal,
@@ -75,13 +97,9 @@ impl Assessor<'_> {
             .map(Obstacle::LegalHold)
     }
 
-    /// Like a vote, a request counts only while its principal may make it.
     pub fn lapse(&self, request: &ErasureRequested) -> Option<Obstacle> {
-        let principals = self.catalogue.principals();
-        let by = &request.by;
-        let has_lapsed = principals.is_revoked(self.workspace, by)
-            || principals.has_lost(self.workspace, by, Grant::ErasureRequest.as_str());
-        has_lapsed.then(|| Obstacle::Lapsed(by.id.clone()))
+        has_lapsed(self.catalogue, self.workspace, request)
+            .then(|| Obstacle::Lapsed(request.by.id.clone()))
     }
 
     async fn history(
@@ -146,4 +164,15 @@ impl Assessor<'_> {
             approval: it.id,
         }))
     }
+}
+
+/// Like a vote, a request counts only while its principal may make it.
+pub fn has_lapsed(
+    catalogue: &Catalogue,
+    workspace: &WorkspaceId,
+    request: &ErasureRequested,
+) -> bool {
+    let principals = catalogue.principals();
+    principals.is_revoked(workspace, &request.by)
+        || principals.has_lost(workspace, &request.by, Grant::ErasureRequest.as_str())
 }

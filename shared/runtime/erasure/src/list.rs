@@ -6,9 +6,9 @@ use std::{collections::BTreeMap, fmt, str::FromStr, sync::Arc};
 
 use contracts::{
     canonical::Digest, erasure::Target, event::Event, events::workspace::ErasureRecorded,
-    ids::WorkspaceId, time::Timestamp,
+    ids::WorkspaceId, subject::AggregateId, time::Timestamp,
 };
-use journal::stored::Entry;
+use journal::{erased::PendingErasure, stored::Entry};
 use serde::{Deserialize, Serialize};
 
 /// The list's name in a data directory or an erased backup.
@@ -53,7 +53,7 @@ impl ErasureList {
     }
 
     /// Adds a record or a tombstone. The catalog must be read first.
-    pub(super) fn observe(&mut self, entry: &Entry) {
+    pub fn observe(&mut self, entry: &Entry) {
         if let Ok(recorded) = &entry.recorded
             && let Event::ErasureRecorded(record) = &recorded.event
         {
@@ -70,6 +70,15 @@ impl ErasureList {
         }
     }
 
+    /// Adds the histories of an erasure whose record has been observed.
+    pub fn add_pending(&mut self, erasure: &PendingErasure) {
+        for prefix in erasure.tombstones.keys() {
+            if let Ok(history) = AggregateId::from_prefix(prefix) {
+                self.add(history.workspace(), Target::of(&history), erasure.record);
+            }
+        }
+    }
+
     pub(super) fn add_record(
         &mut self,
         workspace: &WorkspaceId,
@@ -82,6 +91,12 @@ impl ErasureList {
             reason: record.reason.clone(),
         };
         self.records.insert(hash, Arc::new(origin));
+        // A schedule's tombstone precedes its record in the catalog.
+        self.add(
+            workspace,
+            record.schedules.iter().map(Target::schedule),
+            hash,
+        );
         self.add(
             workspace,
             record.messages.iter().copied().map(Target::Message),
@@ -89,7 +104,7 @@ impl ErasureList {
         );
     }
 
-    pub(super) fn add(
+    fn add(
         &mut self,
         workspace: &WorkspaceId,
         targets: impl IntoIterator<Item = Target>,

@@ -1,6 +1,9 @@
 //! What an erasure reports.
 
+use std::{collections::BTreeMap, fmt};
+
 use contracts::{
+    events::workspace::ErasureRecorded,
     ids::WorkspaceId,
     subject::{AggregateId, AggregateKind},
     wording::count,
@@ -21,6 +24,8 @@ pub struct Outcome {
     pub skipped: Vec<Item>,
     /// The number of earlier erased executions and tasks that a restored log does not have.
     pub absent: u64,
+    /// The number of histories and messages that were already unreadable, and whose bytes are also deleted.
+    pub hidden: u64,
 }
 
 #[derive(Debug, Clone, Serialize)]
@@ -58,18 +63,59 @@ impl Outcome {
     }
 }
 
+/// The number of items of each kind.
+#[derive(Debug, Default)]
+pub struct Totals(BTreeMap<&'static str, u64>);
+
+impl Totals {
+    pub fn add_items(&mut self, items: &[Item]) {
+        for item in items {
+            self.add(item.kind, 1);
+        }
+    }
+
+    pub fn add_record(&mut self, record: &ErasureRecorded) {
+        self.add(AggregateKind::Execution.as_str(), record.executions);
+        self.add(AggregateKind::Task.as_str(), record.tasks);
+        self.add(
+            AggregateKind::Schedule.as_str(),
+            record.schedules.len() as u64,
+        );
+        self.add(MESSAGE, record.messages.len() as u64);
+    }
+
+    fn add(&mut self, kind: &'static str, number: u64) {
+        *self.0.entry(kind).or_default() += number;
+    }
+
+    fn get(&self, kind: &str) -> u64 {
+        self.0.get(kind).copied().unwrap_or_default()
+    }
+}
+
+impl fmt::Display for Totals {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let total = |kind: AggregateKind| count(self.get(kind.as_str()), kind.as_str());
+        write!(
+            f,
+            "{}, {}",
+            total(AggregateKind::Execution),
+            total(AggregateKind::Task)
+        )?;
+        if self.get(AggregateKind::Schedule.as_str()) > 0 {
+            write!(f, ", {}", total(AggregateKind::Schedule))?;
+        }
+        write!(
+            f,
+            " and {}",
+            count(self.get(MESSAGE), "rejected inbox message")
+        )
+    }
+}
+
 /// Counts items by kind, in words.
 pub fn totals(items: &[Item]) -> String {
-    let total = |kind, noun| {
-        count(
-            items.iter().filter(|it| it.kind == kind).count() as u64,
-            noun,
-        )
-    };
-    let [executions, tasks] =
-        [AggregateKind::Execution, AggregateKind::Task].map(|it| total(it.as_str(), it.as_str()));
-    format!(
-        "{executions}, {tasks} and {}",
-        total(MESSAGE, "rejected inbox message")
-    )
+    let mut totals = Totals::default();
+    totals.add_items(items);
+    totals.to_string()
 }

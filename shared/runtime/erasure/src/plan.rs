@@ -1,22 +1,17 @@
-//! Decides what an erasure run removes from the whole log, and what it must keep.
+//! Decides what an offline erasure removes from the whole log, and what it must keep.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-};
+use std::{collections::BTreeMap, sync::Arc};
 
-use contracts::{
-    erasure::Target, ids::WorkspaceId, record::Head, subject::AggregateId, time::Timestamp,
-};
-use domain::erasure::{Erasable, Obstacle};
-use journal::{Journal, inbox::InboxRejection};
+use contracts::{ids::WorkspaceId, record::Head, subject::AggregateId, time::Timestamp};
+use journal::{Journal, erased::Hidden};
 
 use crate::{
     assessment::{Assessor, Unprocessed},
-    outcome::{Item, MESSAGE, Outcome},
+    outcome::{Item, Outcome},
+    planner::{Batch, Member, Planner},
     rules,
     scan::{Group, Scan},
-    selection::{Attribution, Candidate, Cause, Selection, Selector},
+    selection::Selection,
 };
 
 const REJECTIONS_PER_READ: usize = 256;
@@ -25,6 +20,8 @@ pub struct Plan {
     pub outcome: Outcome,
     pub(super) scan: Scan,
     pub(super) workspaces: BTreeMap<WorkspaceId, Changes>,
+    /// What online erasures have made unreadable, but not deleted yet.
+    pub(super) hidden: Hidden,
     pub(super) now: Timestamp,
 }
 
@@ -32,15 +29,7 @@ pub struct Plan {
 pub(super) struct Changes {
     /// The event that the records follow.
     pub head: Option<Head>,
-    pub batches: BTreeMap<Attribution, Batch>,
-}
-
-/// What is erased on one authority.
-#[derive(Default)]
-pub(super) struct Batch {
-    pub histories: BTreeMap<AggregateId, Erasable>,
-    pub messages: Vec<u64>,
-    pub fulfilled: BTreeSet<Target>,
+    pub batches: Vec<Batch>,
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -49,17 +38,6 @@ pub enum PlanError {
     Selection(String),
     #[error(transparent)]
     Log(#[from] anyhow::Error),
-}
-
-/// Plans one workspace.
-struct Planner<'a> {
-    selection: &'a Selection,
-    selector: Selector<'a>,
-    assessor: Assessor<'a>,
-    outcome: &'a mut Outcome,
-    batches: BTreeMap<Attribution, Batch>,
-    /// The requested targets that have content.
-    present: BTreeSet<Target>,
 }
 
 impl Plan {
@@ -93,15 +71,7 @@ impl Plan {
                 unprocessed,
                 now,
             };
-            let planner = Planner {
-                selection,
-                selector: Selector::new(selection, assessor),
-                assessor,
-                outcome: &mut outcome,
-                batches: BTreeMap::new(),
-                present: BTreeSet::new(),
-            };
-            let batches = planner.run(&groups).await?;
+            let batches = plan_workspace(selection, assessor, &groups, &mut outcome).await?;
             workspaces.insert(
                 workspace.clone(),
                 Changes {
@@ -125,181 +95,64 @@ impl Plan {
         outcome.absent = repeated
             .filter(|it| !scan.histories.contains_key(it))
             .count() as u64;
+        let hidden = journal.hidden().await.map_err(anyhow::Error::new)?;
+        for erasure in &hidden.erasures {
+            outcome.hidden += (erasure.tombstones.len() + erasure.rejected_messages.len()) as u64;
+        }
         Ok(Self {
             outcome,
             scan,
             workspaces,
+            hidden,
             now,
         })
     }
 
     pub fn changes_nothing(&self) -> bool {
-        self.workspaces.values().all(|it| it.batches.is_empty())
+        self.hidden.erasures.is_empty() && self.workspaces.values().all(|it| it.batches.is_empty())
     }
 }
 
-impl Planner<'_> {
-    async fn run(
-        mut self,
-        groups: &[(&AggregateId, Group<'_>)],
-    ) -> anyhow::Result<BTreeMap<Attribution, Batch>> {
-        let Assessor {
-            journal, workspace, ..
-        } = self.assessor;
-        for (root, group) in groups {
-            self.add_group(root, group).await?;
+async fn plan_workspace(
+    selection: &Selection,
+    assessor: Assessor<'_>,
+    groups: &[(&AggregateId, Group<'_>)],
+    outcome: &mut Outcome,
+) -> anyhow::Result<Vec<Batch>> {
+    let Assessor {
+        journal,
+        workspace,
+        retention,
+        ..
+    } = assessor;
+    let mut planner = Planner::new(selection, assessor, outcome);
+    for (root, group) in groups {
+        let mut members = Vec::new();
+        for &(history, scanned) in group {
+            members.push(Member {
+                history: history.clone(),
+                updated_at: scanned.updated_at,
+                found: scanned.found.as_ref(),
+            });
         }
-        let mut after = Some(0);
-        while let Some(sequence) = after {
-            let rejections = journal
-                .rejections(workspace, sequence, REJECTIONS_PER_READ)
-                .await?;
-            after = rejections.last().map(|it| it.0);
-            for (sequence, rejection) in &rejections {
-                self.add_message(*sequence, rejection);
-            }
-        }
-        if self.selection.is_due && self.selection.includes(workspace) {
-            // The broker discards old rejections, and a restore can lose an execution.
-            for (target, request) in self
-                .selector
-                .requests
-                .iter()
-                .filter(|it| !self.present.contains(it.0))
-            {
-                self.batches
-                    .entry(Attribution::of_request(request))
-                    .or_default()
-                    .fulfilled
-                    .insert(*target);
-            }
-        }
-        Ok(self.batches)
+        planner.add_group(root, &members).await?;
     }
-
-    /// Returns why a candidate is to be erased. Otherwise reports it, if the operator may have meant it.
-    fn select(
-        &mut self,
-        candidate: &Candidate<'_>,
-        is_excluded: bool,
-        item: impl FnOnce(&str) -> Item,
-    ) -> Option<Cause> {
-        self.present
-            .extend(self.selector.request(candidate).and(candidate.target));
-        let is_included = self.selection.includes(self.assessor.workspace);
-        let (reason, is_intended) = match (self.selector.cause(candidate), is_included) {
-            (Some(_), true) if is_excluded => ("excluded by `--except`".to_owned(), true),
-            (
-                Some(Cause {
-                    lapse: Some(lapse), ..
-                }),
-                true,
-            ) => (lapse.to_string(), false),
-            (Some(cause), true) => return Some(cause),
-            (Some(cause), false) if !cause.is_age => (
-                "in another workspace: see `--all-workspaces`".to_owned(),
-                self.selection.is_workspace_explicit,
-            ),
-            (None, true) if candidate.found.is_some() => (
-                "has a value inside a longer word: see `--include-partial`".to_owned(),
-                true,
-            ),
-            _ => return None,
-        };
-        self.keep(
-            Item {
-                found: candidate.found.map(ToString::to_string),
-                ..item(&reason)
-            },
-            is_intended,
-        );
-        None
-    }
-
-    fn keep(&mut self, item: Item, is_intended: bool) {
-        let list = if is_intended {
-            &mut self.outcome.skipped
-        } else {
-            &mut self.outcome.kept
-        };
-        list.push(item);
-    }
-
-    fn erase(&mut self, item: Item, candidate: &Candidate<'_>, cause: &Cause) -> &mut Batch {
-        self.outcome.erased.push(item);
-        let batch = self.batches.entry(cause.attribution.clone()).or_default();
-        batch
-            .fulfilled
-            .extend(self.selector.request(candidate).and(candidate.target));
-        batch
-    }
-
-    async fn add_group(&mut self, root: &AggregateId, group: &Group<'_>) -> anyhow::Result<()> {
-        let candidate = Candidate {
-            target: Target::of(root),
-            updated_at: group.iter().filter_map(|it| it.1.updated_at).max(),
-            found: group.iter().filter_map(|it| it.1.found.as_ref()).max(),
-        };
-        let is_excluded = group
-            .iter()
-            .any(|it| self.selection.except.contains(it.0.id()));
-        let Some(cause) = self.select(&candidate, is_excluded, |it| Item::of(root, it)) else {
-            return Ok(());
-        };
-        let members: Vec<_> = group.iter().map(|it| it.0).collect();
-        let assessed = self
-            .assessor
-            .group(root, &members, cause.includes_unresolved)
+    let mut after = Some(0);
+    while let Some(sequence) = after {
+        let rejections = journal
+            .rejections(workspace, sequence, REJECTIONS_PER_READ)
             .await?;
-        let is_postponed = cause.is_age
-            && assessed
-                .iter()
-                .any(|it| it.as_ref().is_err_and(Obstacle::postpones_expiry));
-        for (&(member, history), result) in group.iter().zip(assessed) {
-            let item = |reason: String| Item {
-                found: history.found.as_ref().map(ToString::to_string),
-                ..Item::of(member, reason)
-            };
-            match result {
-                Err(obstacle) => self.keep(item(obstacle.to_string()), is_postponed),
-                Ok(erasable) => {
-                    let reason = if member == root {
-                        cause.text.clone()
-                    } else {
-                        format!("part of {} {}", root.kind().as_str(), root.id())
-                    };
-                    self.erase(item(reason), &candidate, &cause)
-                        .histories
-                        .insert(member.clone(), erasable);
-                }
-            }
+        after = rejections.last().map(|it| it.0);
+        for (sequence, rejection) in &rejections {
+            planner.add_message(*sequence, rejection);
         }
-        Ok(())
     }
-
-    fn add_message(&mut self, sequence: u64, rejection: &InboxRejection) {
-        let workspace = self.assessor.workspace;
-        let found = self.selection.search.in_rejection(rejection);
-        let candidate = Candidate {
-            target: Some(Target::Message(sequence)),
-            updated_at: Some(rejection.refused_at),
-            found: found.as_ref(),
-        };
-        let item = |reason: &str| Item {
-            workspace: workspace.clone(),
-            kind: MESSAGE,
-            id: sequence.to_string(),
-            reason: reason.to_owned(),
-            found: found.as_ref().map(ToString::to_string),
-        };
-        if let Some(cause) = self.select(&candidate, false, item) {
-            match self.assessor.hold_on(None) {
-                Some(hold) => self.keep(item(&hold.to_string()), cause.is_age),
-                None => self
-                    .erase(item(&cause.text), &candidate, &cause)
-                    .messages
-                    .push(sequence),
+    if selection.is_due && selection.includes(workspace) {
+        for (target, _) in retention.requests.pending() {
+            if !planner.has_content(target) {
+                planner.add_absent(target);
             }
         }
     }
+    Ok(planner.into_batches())
 }

@@ -10,7 +10,7 @@ use contracts::{
     time::Timestamp,
 };
 use domain::erasure::opened_task;
-use journal::{Journal, stored::Entry};
+use journal::{Journal, erased::Stub, stored::Entry};
 use replay::export::{self, StreamReader};
 
 use super::{
@@ -50,7 +50,7 @@ pub(super) struct History {
 pub(super) type Group<'a> = Vec<(&'a AggregateId, &'a History)>;
 
 impl Inventory {
-    /// Reads every event, and passes it to `visit`.
+    /// Reads every event, and passes it to `visit`. Padding only adds to the digests.
     pub async fn take(
         journal: &dyn Journal,
         mut visit: impl FnMut(&Entry),
@@ -64,6 +64,7 @@ impl Inventory {
                     digest.add(&entry.raw.subject, entry.raw.hash());
                     match &entry.recorded {
                         Ok(_) => {}
+                        Err(_) if entry.stub().is_some_and(Stub::is_padding) => continue,
                         Err(_) if entry.stub().is_some() => inventory.erased += 1,
                         Err(error) if error.is_newer() => anyhow::bail!(
                             "`{}` was written by a newer version: erase with that version",

@@ -28,7 +28,7 @@ pub struct Selection {
     pub is_workspace_explicit: bool,
     /// Selects pending requests and expired data.
     pub is_due: bool,
-    /// Executions and tasks that must exist.
+    /// Executions, tasks and schedules that must exist.
     pub named: BTreeSet<AggregateId>,
     /// The targets of earlier erasures. A restored log need not contain them all.
     pub repeated: ErasureList,
@@ -143,8 +143,10 @@ impl Candidate<'_> {
         !matches!(self.target, Some(Target::Message(_))) || self.updated_at <= Some(time)
     }
 
+    /// A schedule is configuration, so it does not expire.
     fn is_older(&self, cutoff: Timestamp) -> bool {
-        self.target.is_some() && self.updated_at.is_some_and(|it| it < cutoff)
+        !matches!(self.target, None | Some(Target::Schedule(_)))
+            && self.updated_at.is_some_and(|it| it < cutoff)
     }
 }
 

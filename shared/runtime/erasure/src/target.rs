@@ -47,15 +47,15 @@ pub async fn look_up(
         page => page?,
     };
     let Some((_, first)) = page.events.first() else {
-        let code = if matches!(target, Target::Task(_)) {
-            Code::TaskNotFound
-        } else {
-            Code::ExecutionNotFound
+        let code = match target {
+            Target::Task(_) => Code::TaskNotFound,
+            Target::Schedule(_) => Code::ScheduleNotFound,
+            Target::Execution(_) | Target::Message(_) => Code::ExecutionNotFound,
         };
         return invalid(
             code,
             format!(
-                "`{target}` not found: check the ID, the workspace, and the prefix `execution:` or `task:`"
+                "`{target}` not found: check the ID, the workspace, and the prefix `execution:`, `task:` or `schedule:`"
             ),
         );
     };

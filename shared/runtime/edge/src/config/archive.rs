@@ -1,12 +1,12 @@
 //! Archive settings: the live window, which is the range of recent events that are not archived, and the credential
-//! for archiving older events.
+//! for archiving older events. Erasure uses the same credential.
 
 use std::time::Duration;
 
 use auth::secret::Secret;
 use journal::{archive::LiveWindow, jetstream::ConnectOptions};
 
-use super::{Config, ConfigError, names, parse_var, secret_file};
+use super::{Config, ConfigError, names, parse_var, secret_file, var};
 
 /// The broker user for archiving.
 pub const USER: &str = "archiver";
@@ -16,6 +16,9 @@ pub const USER: &str = "archiver";
 pub struct Archive {
     pub password: Option<Secret>,
     pub live: LiveWindow,
+    /// The value of [`names::ERASE_AT`], which the projector parses.
+    pub erase_at: Option<String>,
+    pub prints_erasure_reports: bool,
 }
 
 impl Default for Archive {
@@ -23,6 +26,8 @@ impl Default for Archive {
         Self {
             password: None,
             live: LiveWindow::DEFAULT,
+            erase_at: None,
+            prints_erasure_reports: false,
         }
     }
 }
@@ -52,6 +57,13 @@ impl Archive {
         Ok(Self {
             password: secret_file(names::ARCHIVER_PASSWORD_FILE)?,
             live,
+            erase_at: var(names::ERASE_AT),
+            prints_erasure_reports: parse_var(
+                names::ERASURE_REPORTS,
+                "use `stdout`, or leave it unset",
+                |text| (text == "stdout").then_some(true),
+            )?
+            .unwrap_or(false),
         })
     }
 }
@@ -59,7 +71,7 @@ impl Archive {
 impl Config {
     /// Returns the options for the projector's archiver connection, if the credential is configured.
     pub fn archiver_options(&self) -> Option<(ConnectOptions, LiveWindow)> {
-        let Archive { password, live } = &self.archive;
+        let Archive { password, live, .. } = &self.archive;
         let password = password.as_ref()?;
         let options = ConnectOptions::new(&self.nats_url, USER)
             .streams(self.streams)

@@ -178,6 +178,16 @@ pub const ALL: &[Setting] = &[
     ),
     for_services(
         PROJECTOR,
+        names::ERASE_AT,
+        "Erase only at these times: cron in UTC, or `off` [requests at once, expired data at 03:00]",
+    ),
+    for_services(
+        PROJECTOR,
+        names::ERASURE_REPORTS,
+        "`stdout` also prints erasure results there",
+    ),
+    for_services(
+        PROJECTOR,
         names::CHECKPOINT_KEY_FILE,
         "Ed25519 key (PEM) used to sign log checkpoints",
     ),

@@ -12,7 +12,10 @@ use axum::{
     middleware::Next,
     response::{IntoResponse as _, Response},
 };
-use contracts::problem::{Code, Problem};
+use contracts::{
+    event::Service,
+    problem::{Code, Problem},
+};
 use host::{health::UnreadyReason, process::Host};
 use tokio::{
     signal::unix::{Signal, SignalKind, signal},
@@ -64,6 +67,10 @@ pub struct ShutdownState {
 /// Shuts down on SIGUSR1, with enough time for slow calls to finish.
 pub(super) fn drain_on_signal(host: Arc<Host>) -> std::io::Result<()> {
     let mut requests = signal(SignalKind::user_defined1())?;
+    if host.service == Service::Projector {
+        // It starts an erasure run instead. The handler stays installed, so the signal never ends the process.
+        return Ok(());
+    }
     tokio::spawn(async move {
         requests.recv().await;
         let _ = host.drain_timeout.set(super::EXECUTOR_DRAIN_TIMEOUT);

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use contracts::position::StreamId;
+use contracts::{position::StreamId, time::Timestamp};
 use journal::jetstream::Server;
 use prometheus_client::metrics::{family::Family, gauge::Gauge};
 use tokio::sync::Notify;
@@ -26,6 +26,7 @@ pub struct ArchiveMetrics {
     failing: Gauge,
     backup_enabled: Gauge,
     backup_lag: Gauge,
+    erasure_deadline: Gauge,
     store: Gauge,
     store_max: Gauge,
     server_can_store: Family<OfServer, Gauge>,
@@ -67,6 +68,12 @@ impl ArchiveMetrics {
             "backup_lag_seconds",
             "How long this projector has been trying to back up the newest events",
             &self.backup_lag,
+        );
+        registry.plain(
+            "erasure_deadline_seconds",
+            "Earliest time by which the bytes of erased data must be deleted, in seconds since the Unix epoch, or 0 \
+             if none remain",
+            &self.erasure_deadline,
         );
         registry.plain(
             "broker_store_bytes",
@@ -120,6 +127,11 @@ impl ArchiveMetrics {
     pub fn set_backup_lag(&self, lag: Duration) {
         self.backup_lag
             .set(i64::try_from(lag.as_secs()).unwrap_or(i64::MAX));
+    }
+
+    pub fn set_erasure_deadline(&self, deadline: Option<Timestamp>) {
+        self.erasure_deadline
+            .set(deadline.map_or(0, |it| it.as_millis() / 1000));
     }
 
     pub fn set_storage(&self, bytes: u64, max: Option<u64>) {
