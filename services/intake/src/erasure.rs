@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use compiler::{input::one_finding, schema::findings::INVALID_VALUE};
 use contracts::{
-    event::Event,
+    erasure::Target,
     events::{
         RULES_VERSION,
         workspace::{ErasureCancelled, ErasureRequested},
@@ -13,15 +13,16 @@ use contracts::{
     operations::erasure::{CancelInput, RequestInput, RequestOutput, TARGETS_MAX},
     problem::{Code, Problem},
     subject::AggregateId,
-    time::Timestamp,
 };
-use domain::retention::{
-    Retention,
-    requests::{RequestError, Requests},
-};
+use domain::retention::Retention;
 use erasure::target::{Lookup, look_up};
 
-use crate::{call::Call, error_response::load_error, retention::check_permanent_reason};
+use crate::{
+    call::Call,
+    error_response::load_error,
+    history::History,
+    retention::{check_permanent_reason, commit_checked},
+};
 
 pub(crate) async fn request(
     call: &Call<'_>,
@@ -40,8 +41,45 @@ pub(crate) async fn request(
             format!("must have 1 to {TARGETS_MAX} targets: add any others in further calls");
         return Err(one_finding("/targets", INVALID_VALUE, message));
     }
+    let check = || unerased(call, &input.targets);
+    let history = commit_checked(call, check, |retention, targets, now| {
+        let request = ErasureRequested {
+            name: input.name.clone(),
+            targets: targets.clone(),
+            include_unresolved: input.include_unresolved == Some(true),
+            by: call.actor().clone(),
+            reason: input.reason.clone(),
+            requested_at: now,
+            rules: RULES_VERSION,
+        };
+        Ok(retention.requests.request(request)?)
+    })
+    .await?;
+    output(&history, &input.name)
+}
+
+pub(crate) async fn cancel(call: &Call<'_>, input: CancelInput) -> Result<RequestOutput, Problem> {
+    check_permanent_reason(input.reason.as_deref())?;
+    let aggregate = AggregateId::erasures(call.principal.workspace.clone());
+    let committed = call
+        .commit::<Retention, _>(&aggregate, |history, now| {
+            let cancellation = ErasureCancelled {
+                name: input.name.clone(),
+                by: call.actor().clone(),
+                reason: input.reason.clone(),
+                cancelled_at: now,
+                rules: RULES_VERSION,
+            };
+            Ok(history.state().requests.cancel(cancellation)?)
+        })
+        .await?;
+    output(&committed.history, &input.name)
+}
+
+/// Returns the targets that still have content. Fails if there are none, or if one is invalid.
+async fn unerased(call: &Call<'_>, requested: &[Target]) -> Result<BTreeSet<Target>, Problem> {
     let mut targets = BTreeSet::new();
-    for target in input.targets {
+    for &target in requested {
         match look_up(call.intake.journal(), &call.principal.workspace, target)
             .await
             .map_err(|it| load_error(&it))?
@@ -59,47 +97,12 @@ pub(crate) async fn request(
             "all of these targets were already erased",
         ));
     }
-    commit(call, &input.name, |requests, now| {
-        requests.request(ErasureRequested {
-            name: input.name.clone(),
-            targets: targets.clone(),
-            include_unresolved: input.include_unresolved == Some(true),
-            by: call.actor().clone(),
-            reason: input.reason.clone(),
-            requested_at: now,
-            rules: RULES_VERSION,
-        })
-    })
-    .await
+    Ok(targets)
 }
 
-pub(crate) async fn cancel(call: &Call<'_>, input: CancelInput) -> Result<RequestOutput, Problem> {
-    check_permanent_reason(input.reason.as_deref())?;
-    commit(call, &input.name, |requests, now| {
-        requests.cancel(ErasureCancelled {
-            name: input.name.clone(),
-            by: call.actor().clone(),
-            reason: input.reason.clone(),
-            cancelled_at: now,
-            rules: RULES_VERSION,
-        })
-    })
-    .await
-}
-
-async fn commit(
-    call: &Call<'_>,
-    name: &ErasureName,
-    decide: impl Fn(&Requests, Timestamp) -> Result<Vec<Event>, RequestError> + Sync,
-) -> Result<RequestOutput, Problem> {
-    let aggregate = AggregateId::erasures(call.principal.workspace.clone());
-    let committed = call
-        .commit::<Retention, _>(&aggregate, |history, now| {
-            decide(&history.state().requests, now).map_err(Problem::from)
-        })
-        .await?;
+fn output(history: &History<Retention>, name: &ErasureName) -> Result<RequestOutput, Problem> {
     Ok(RequestOutput {
-        request: committed.history.state().requests.get(name)?,
-        position: Some(committed.history.position()),
+        request: history.state().requests.get(name)?,
+        position: Some(history.position()),
     })
 }

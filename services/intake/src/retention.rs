@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use compiler::{input::one_finding, schema::findings::INVALID_VALUE};
 use contracts::{
+    event::Event,
     events::{RULES_VERSION, workspace::RetentionChanged},
     hold::REASON_CHARS_MAX,
     operations::retention::{HoldInput, ReleaseInput, RetentionOutput, SetInput},
@@ -12,11 +13,15 @@ use contracts::{
         HELD_PER_REQUEST_MAX, KEEP_MS_MAX, KEEP_MS_MIN, LegalHold, RESTORE_HOLD, RetentionChange,
     },
     subject::AggregateId,
+    time::Timestamp,
 };
 use domain::retention::Retention;
-use journal::history::LoadError;
+use journal::history::{LoadError, ReadConsistency};
 
-use crate::{call::Call, error_response::load_error, hold::check_reason_length};
+use crate::{
+    call::Call, commit::Decision, error_response::load_error, history::History,
+    hold::check_reason_length,
+};
 
 pub(crate) async fn set(call: &Call<'_>, input: SetInput) -> Result<RetentionOutput, Problem> {
     if input
@@ -51,23 +56,6 @@ pub(crate) async fn hold(call: &Call<'_>, input: HoldInput) -> Result<RetentionO
             INVALID_VALUE,
             "specify at least one ID, or omit both lists to hold the whole workspace".to_owned(),
         ));
-    }
-    for id in &hold.execution_ids {
-        require_content(call, &call.execution(*id), Code::ExecutionNotFound).await?;
-    }
-    for id in &hold.task_ids {
-        if id.is_implicit() {
-            return Err(Problem::new(
-                Code::TaskNotFound,
-                format!("{id} is not an opened task: hold its executions or the workspace"),
-            ));
-        }
-        require_content(
-            call,
-            &AggregateId::task(call.principal.workspace.clone(), *id),
-            Code::TaskNotFound,
-        )
-        .await?;
     }
     commit(call, RetentionChange::Held(hold), input.reason).await
 }
@@ -104,6 +92,30 @@ fn bounded<T: Ord>(path: &str, ids: Option<Vec<T>>) -> Result<BTreeSet<T>, Probl
     Ok(ids.into_iter().collect())
 }
 
+async fn check_held(call: &Call<'_>, change: &RetentionChange) -> Result<(), Problem> {
+    let RetentionChange::Held(hold) = change else {
+        return Ok(());
+    };
+    for id in &hold.execution_ids {
+        require_content(call, &call.execution(*id), Code::ExecutionNotFound).await?;
+    }
+    for id in &hold.task_ids {
+        if id.is_implicit() {
+            return Err(Problem::new(
+                Code::TaskNotFound,
+                format!("{id} is not an opened task: hold its executions or the workspace"),
+            ));
+        }
+        require_content(
+            call,
+            &AggregateId::task(call.principal.workspace.clone(), *id),
+            Code::TaskNotFound,
+        )
+        .await?;
+    }
+    Ok(())
+}
+
 /// Rejects a mistyped or erased ID, for which a hold would protect nothing.
 async fn require_content(
     call: &Call<'_>,
@@ -130,21 +142,55 @@ async fn commit(
     reason: Option<String>,
 ) -> Result<RetentionOutput, Problem> {
     check_permanent_reason(reason.as_deref())?;
+    let check = || check_held(call, &change);
+    let history = commit_checked(call, check, |retention, (), now| {
+        let request = RetentionChanged {
+            change: change.clone(),
+            by: call.actor().clone(),
+            reason: reason.clone(),
+            changed_at: now,
+            rules: RULES_VERSION,
+        };
+        retention
+            .decide(request)
+            .map_err(|it| Problem::new(Code::HoldNotFound, it.to_string()))
+    })
+    .await?;
+    Ok(history.state().view(history.position()))
+}
+
+/// Commits a decision that depends on `check`, which inspects other histories. Repeats the check if an erasure is
+/// recorded in between, so that a legal hold never claims to protect what is already erased.
+pub(crate) async fn commit_checked<T, F: Future<Output = Result<T, Problem>>>(
+    call: &Call<'_>,
+    check: impl Fn() -> F,
+    decide: impl Fn(&Retention, &T, Timestamp) -> Decision,
+) -> Result<History<Retention>, Problem> {
     let aggregate = AggregateId::erasures(call.principal.workspace.clone());
-    let committed = call
-        .commit::<Retention, _>(&aggregate, |history, now| {
-            let request = RetentionChanged {
-                change: change.clone(),
-                by: call.actor().clone(),
-                reason: reason.clone(),
-                changed_at: now,
-                rules: RULES_VERSION,
-            };
-            history
-                .state()
-                .decide(request)
-                .map_err(|it| Problem::new(Code::HoldNotFound, it.to_string()))
-        })
+    let mut history = call
+        .intake
+        .load(&aggregate, ReadConsistency::Confirmed)
         .await?;
-    Ok(committed.history.state().view(committed.history.position()))
+    loop {
+        let seen = last_erasure(&history);
+        let checked = check().await?;
+        let by = (call.traceparent(), None);
+        let committed = call.commit_from_guess(history, &aggregate, by, |history, now| {
+            if last_erasure(history) > seen {
+                return Ok(Vec::new());
+            }
+            decide(history.state(), &checked, now)
+        });
+        history = committed.await?.history;
+        if last_erasure(&history) <= seen {
+            return Ok(history);
+        }
+    }
+}
+
+fn last_erasure(history: &History<Retention>) -> Option<usize> {
+    history
+        .events
+        .iter()
+        .rposition(|it| matches!(it.event, Event::ErasureRecorded(_)))
 }

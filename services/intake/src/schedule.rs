@@ -74,7 +74,8 @@ pub(crate) async fn create(call: &Call<'_>, input: CreateInput) -> Result<Create
             };
             schedule::create(history.state(), definition, replaces).map_err(IntoProblem::problem)
         })
-        .await?;
+        .await
+        .map_err(|problem| explain_erasure(problem, &definition.schedule_id))?;
     let active = committed
         .history
         .state()
@@ -111,7 +112,7 @@ pub(crate) async fn disable(
         Err(problem) if problem.code == Code::ScheduleNotFound => {
             return Err(suggest_similar_id(call, id).await.unwrap_or(problem));
         }
-        committed => committed?,
+        committed => committed.map_err(|problem| explain_erasure(problem, id))?,
     };
     let last = committed.history.state().last.as_ref();
     let disabled = last.and_then(|last| last.disabled.as_ref());
@@ -120,6 +121,15 @@ pub(crate) async fn disable(
         schedule_id: input.schedule_id,
         position: Some(committed.history.position()),
     })
+}
+
+fn explain_erasure(problem: Problem, id: &ScheduleId) -> Problem {
+    if problem.code != Code::Erased {
+        return problem;
+    }
+    let detail =
+        format!("schedule `{id}` was disabled and erased: use another ID for a new schedule");
+    Problem::new(Code::Erased, detail)
 }
 
 /// Returns an error with a suggestion if the ID looks like a typo of an existing schedule's ID.

@@ -1,9 +1,20 @@
 //! Authorization and validation of schedule commands.
 
-use contracts::{problem::Code, schedule::SCHEDULES_MAX};
-use serde_json::{Value, json};
+use std::collections::BTreeSet;
 
-use super::{cases::echo, in_process::World};
+use contracts::{
+    canonical::Digest, erasure::Tombstone, problem::Code, schedule::SCHEDULES_MAX,
+    subject::AggregateId,
+};
+use domain::erasure::{Obstacle, assess};
+use journal::{erased::Redaction, history::ReadConsistency};
+use serde_json::{Value, json};
+use testkit::time::now;
+
+use super::{
+    cases::echo,
+    in_process::{WORKSPACE, World, memory},
+};
 
 fn nightly() -> Value {
     json!({
@@ -98,4 +109,46 @@ async fn number_of_schedules_per_workspace_is_limited() {
     let disabled = json!({ "scheduleId": "s0" });
     world.call("tom", "schedule.disable", &disabled).await.ok();
     create(SCHEDULES_MAX).await.ok();
+}
+
+#[tokio::test]
+async fn disabled_schedule_can_be_erased_and_its_id_cannot_be_reused() {
+    let log = memory();
+    let world = World::alone_on(&log).await;
+    let schedule = AggregateId::schedule(WORKSPACE.parse().unwrap(), &"nightly".parse().unwrap());
+    let assessed = async || {
+        let loaded = world
+            .journal
+            .load(&schedule, ReadConsistency::Confirmed)
+            .await;
+        let events: Vec<_> = loaded.unwrap().into_iter().map(|it| it.1).collect();
+        assess(&events, false, now())
+    };
+    world.call("tom", "schedule.create", &nightly()).await.ok();
+    assert_eq!(assessed().await.err(), Some(Obstacle::EnabledSchedule));
+    let id = json!({ "scheduleId": "nightly" });
+    world.call("tom", "schedule.disable", &id).await.ok();
+
+    let erasable = assessed().await.unwrap();
+    let tombstone = Tombstone {
+        record: Digest::of(b"record"),
+        history: erasable.history,
+        summary: erasable.summary,
+    };
+    let note = format!("signer\n{}", tombstone.to_note_body().unwrap());
+    log.erase(&Redaction {
+        tombstones: [(schedule.prefix().to_owned(), note.into())].into(),
+        objects: BTreeSet::new(),
+        rejected_messages: BTreeSet::new(),
+        records: Vec::new(),
+        at: now(),
+    });
+    for (operation, input) in [("schedule.create", nightly()), ("schedule.disable", id)] {
+        let response = world.call("tom", operation, &input).await;
+        response.is(Code::Erased).mentions("use another ID");
+    }
+    world
+        .call("tom", "schedule.create", &with("scheduleId", "other"))
+        .await
+        .ok();
 }

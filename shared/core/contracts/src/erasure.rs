@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
-pub use self::target::Target;
+pub use self::target::{InlineScheduleId, Target};
 use crate::{
     canonical::Digest,
     ids::{BlockId, PrincipalId, TaskId},
@@ -15,6 +15,10 @@ use crate::{
     task::RepeatedCall,
     time::Timestamp,
 };
+
+/// The time within which the bytes of erased content are deleted. Events must be ten minutes old before the broker
+/// can purge them; the rest allows for a deletion that is already running, and for retries.
+pub const DELETION_MS: u64 = 60 * 60 * 1000;
 
 /// Who or what caused an erasure.
 #[derive(
@@ -75,7 +79,7 @@ pub struct HistoryDigest {
 pub struct ErasedSummary {
     pub created_at: Timestamp,
     pub updated_at: Timestamp,
-    /// The requester of an execution, or the host of a task.
+    /// The requester of an execution, the host of a task, or the last owner of a schedule.
     pub requester: Option<PrincipalId>,
     pub execution: Option<ErasedExecution>,
 }

@@ -224,7 +224,8 @@ events! {
     WorkspaceCreated(crate::events::workspace::WorkspaceCreated) = "policy.workspace.created", Policy, [Intake];
     ErasureRequested(crate::events::workspace::ErasureRequested) = "policy.erasure.requested", Policy, [Intake];
     ErasureCancelled(crate::events::workspace::ErasureCancelled) = "policy.erasure.cancelled", Policy, [Intake];
-    ErasureRecorded(crate::events::workspace::ErasureRecorded) = "policy.erasure.recorded", Policy, [Intake];
+    ErasureRecorded(crate::events::workspace::ErasureRecorded) = "policy.erasure.recorded", Policy, [Intake, Projector];
+    ErasureCompleted(crate::events::workspace::ErasureCompleted) = "policy.erasure.completed", Policy, [Projector];
     RetentionChanged(crate::events::workspace::RetentionChanged) = "policy.retention.changed", Policy, [Intake];
     HoldPlaced(intake::HoldPlaced) = "hold.placed", Hold, [Intake];
     HoldLifted(intake::HoldLifted) = "hold.lifted", Hold, [Intake];

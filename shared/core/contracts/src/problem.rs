@@ -193,7 +193,7 @@ codes! {
         "check its status with `execution explain`";
     ExecutionCorrupt = "EXECUTION_CORRUPT", 409, "execution history is corrupt",
         "see the incident for this execution; it will not be processed further";
-    Erased = "ERASED", 410, "execution or task was erased",
+    Erased = "ERASED", 410, "execution, task or schedule was erased",
         "it may have taken effect before it was erased: `report erasures` shows what remains";
     NotAwaitingDraft = "NOT_AWAITING_DRAFT", 409, "execution is not waiting for a draft",
         "omit `draft` to get the recorded plan";

@@ -110,7 +110,10 @@ impl AggregateKind {
 
     /// Returns whether histories of this kind can be erased. Later decisions depend on all other kinds.
     pub const fn is_erasable(self) -> bool {
-        matches!(self, Self::Execution | Self::Incident | Self::Task)
+        matches!(
+            self,
+            Self::Execution | Self::Incident | Self::Task | Self::Schedule
+        )
     }
 
     fn parse(token: &str) -> Option<Self> {

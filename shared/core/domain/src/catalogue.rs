@@ -22,6 +22,7 @@ use contracts::{
     ids::{ActionName, InstallationId, Pin, ScheduleId, SkillKey, SkillVersion, WorkspaceId},
     manifest::{ActionDefinition, SkillManifest},
     record::RecordedEvent,
+    subject::{AggregateId, AggregateKind},
     time::Timestamp,
 };
 use semver::Version;
@@ -330,8 +331,27 @@ impl Catalogue {
             | Event::RetentionChanged(_)
             | Event::ErasureRequested(_)
             | Event::ErasureCancelled(_)
+            | Event::ErasureCompleted(_)
             | Event::IncidentRaised(_) => {}
         }
+    }
+
+    /// Applies the stub of an erased event. Returns false and changes nothing unless it is a schedule's, because
+    /// skipping any other event could lose a hold or a revocation.
+    #[must_use]
+    pub fn apply_stub(&mut self, sequence: u64, history: &AggregateId) -> bool {
+        if history.kind() != AggregateKind::Schedule {
+            return false;
+        }
+        self.advance_to(sequence);
+        self.workspaces
+            .entry(history.workspace().clone())
+            .or_default();
+        // The schedule's creation may have been read before the erasure.
+        if let Some(schedules) = self.schedules.get_mut(history.workspace()) {
+            schedules.retain(|id| id.as_str() != history.id());
+        }
+        true
     }
 
     fn install(

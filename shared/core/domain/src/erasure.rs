@@ -20,6 +20,7 @@ use crate::{
         intake::{self, JOIN_WINDOW_MS},
     },
     incident::Incidents,
+    schedule::Schedule,
     task::Task,
 };
 
@@ -30,6 +31,8 @@ pub enum Obstacle {
     Unfinished,
     #[error("the task is still open: run `task close`")]
     OpenTask,
+    #[error("the schedule is still enabled: run `schedule disable`")]
+    EnabledSchedule,
     #[error(
         "a step has an unknown outcome: run `execution resolve`, or request its erasure with `--include-unresolved`"
     )]
@@ -52,7 +55,7 @@ pub enum Obstacle {
     Corrupt,
     #[error("it can only be erased together with `{0}`")]
     Related(AggregateId),
-    #[error("only executions, opened tasks and rejected inbox messages can be erased")]
+    #[error("only executions, opened tasks, schedules and rejected inbox messages can be erased")]
     NotErasable,
 }
 
@@ -63,6 +66,7 @@ impl Obstacle {
             self,
             Self::Unfinished
                 | Self::OpenTask
+                | Self::EnabledSchedule
                 | Self::StandingApproval { .. }
                 | Self::LegalHold(_)
                 | Self::Unprocessed
@@ -124,11 +128,17 @@ pub fn assess(
                 return Err(Obstacle::OpenIncident);
             }
         }
+        AggregateKind::Schedule => {
+            let definition = Schedule::fold(events).last.ok_or(Obstacle::Corrupt)?;
+            if definition.disabled.is_none() {
+                return Err(Obstacle::EnabledSchedule);
+            }
+            requester = Some(definition.created.by.id.clone());
+        }
         AggregateKind::Budget
         | AggregateKind::Skill
         | AggregateKind::Policy
         | AggregateKind::Hold
-        | AggregateKind::Schedule
         | AggregateKind::Principal => return Err(Obstacle::NotErasable),
     }
     let mut history = HistoryDigest::default();

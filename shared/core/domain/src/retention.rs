@@ -2,11 +2,14 @@
 
 pub mod requests;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use contracts::{
     event::Event,
-    events::workspace::RetentionChanged,
+    events::{
+        RULES_VERSION,
+        workspace::{ErasureCompleted, RetentionChanged},
+    },
     ids::{LegalHoldName, PrincipalId},
     operations::retention::{PlacedLegalHold, RetentionOutput},
     position::Positions,
@@ -25,6 +28,7 @@ pub struct Retention {
     pub period: Option<Period>,
     pub requests: Requests,
     last_erased_at: Option<Timestamp>,
+    deleting: BTreeMap<u64, Timestamp>,
     holds: BTreeMap<LegalHoldName, PlacedLegalHold>,
     /// Whether a restore placed the hold [`RESTORE_HOLD`]. Logs from before the name was reserved may contain a user's.
     is_held_by_restore: bool,
@@ -47,8 +51,14 @@ impl Retention {
             self.apply(event);
         } else if let Event::ErasureRecorded(event) = &recorded.event {
             self.last_erased_at = Some(event.erased_at);
+            if let Some(deadline) = event.delete_by {
+                self.deleting.insert(recorded.version(), deadline);
+            }
+        } else if let Event::ErasureCompleted(event) = &recorded.event {
+            self.deleting
+                .retain(|version, _| !event.records.contains(version));
         }
-        self.requests.apply(&recorded.event);
+        self.requests.apply(recorded);
         self.head = Some(recorded.head());
         self
     }
@@ -63,6 +73,25 @@ impl Retention {
         let mut changed = self.clone();
         changed.apply(&request);
         Ok(Vec::from_iter((changed != *self).then(|| request.into())))
+    }
+
+    /// Returns the version and deadline of each recorded erasure whose bytes still exist.
+    pub fn deleting(&self) -> &BTreeMap<u64, Timestamp> {
+        &self.deleting
+    }
+
+    /// Completes the erasures that were recorded at these versions. Returns no event if all are already complete.
+    pub fn complete(&self, mut records: BTreeSet<u64>, now: Timestamp) -> Vec<Event> {
+        records.retain(|version| self.deleting.contains_key(version));
+        if records.is_empty() {
+            return Vec::new();
+        }
+        let completed = ErasureCompleted {
+            records,
+            completed_at: now,
+            rules: RULES_VERSION,
+        };
+        vec![completed.into()]
     }
 
     /// Placing a hold never narrows the one with the same name.
@@ -148,6 +177,7 @@ impl Retention {
             legal_holds: self.holds.values().cloned().collect(),
             keep_ms: self.period.as_ref().map(|it| it.keep_ms),
             last_erased_at: self.last_erased_at,
+            delete_by: self.deleting.values().min().copied(),
             position: Some(position),
         }
     }

@@ -220,6 +220,7 @@ const fn unmasked_fields(event: EventName) -> &'static [&'static str] {
         EventName::ErasureRequested => &["requestedAt", "includeUnresolved"],
         EventName::ErasureCancelled => &["cancelledAt"],
         EventName::ErasureRecorded => &["executions", "tasks"],
+        EventName::ErasureCompleted => &["records", "completedAt"],
         EventName::NoticesReported => &["answers"],
         EventName::BudgetUpdated => &["updatedAt"],
         EventName::TaskOpened => &["taskId", "agentId", "expiresAt"],
@@ -409,7 +410,8 @@ pub fn actor(event: &Event) -> Option<&Actor> {
         | Event::ExecutionCompleted(_)
         | Event::ExecutionFailed(_)
         | Event::IncidentRaised(_)
-        | Event::ErasureRecorded(_) => None,
+        | Event::ErasureRecorded(_)
+        | Event::ErasureCompleted(_) => None,
     }
 }
 
@@ -472,6 +474,7 @@ pub fn step_of(event: &Event) -> Option<&StepId> {
         | Event::RetentionChanged(_)
         | Event::ErasureRequested(_)
         | Event::ErasureCancelled(_)
+        | Event::ErasureCompleted(_)
         | Event::ErasureRecorded(_)
         | Event::NoticesReported(_)
         | Event::IncidentResolved(_)

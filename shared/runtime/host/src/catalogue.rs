@@ -240,6 +240,11 @@ async fn fold_before_violation(
             if sequence > end {
                 return Ok(found);
             }
+            if let Some(stub) = entry.stub()
+                && catalogue.apply_stub(sequence, &stub.subject.aggregate)
+            {
+                continue;
+            }
             match entry.recorded {
                 Ok(recorded) if aggregate::check_rules_version(&recorded).is_err() => {
                     return Err(FollowError::Newer(entry.raw.subject));

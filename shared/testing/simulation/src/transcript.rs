@@ -210,6 +210,7 @@ fn describe_payload(event: &Event) -> String {
         Event::PolicyActivated(_) => "the policy is activated".to_owned(),
         Event::PolicyRefused(_) => "the policy is rejected".to_owned(),
         Event::ErasureRecorded(e) => format!("{} erases {} executions", e.erased_by, e.executions),
+        Event::ErasureCompleted(e) => format!("{} erasures are complete", e.records.len()),
         Event::ErasureRequested(e) => by(&e.by, "requests an erasure"),
         Event::ErasureCancelled(e) => by(&e.by, "cancels an erasure"),
         Event::RetentionChanged(e) => by(&e.by, "changes retention"),

@@ -6,7 +6,7 @@ use crate::{
     canonical::Digest,
     erasure::{Basis, Target},
     facts::Actor,
-    ids::{ErasureName, PrincipalId},
+    ids::{ErasureName, PrincipalId, ScheduleId},
     time::Timestamp,
 };
 
@@ -50,7 +50,7 @@ payload! {
         cancelled_at: Timestamp,
     }
 
-    /// The content of executions and tasks was erased. Each of their tombstones refers to this event.
+    /// The content of executions, tasks or schedules was erased. Each of their tombstones refers to this event.
     ErasureRecorded {
         #[serde(default)]
         basis: Basis,
@@ -62,7 +62,9 @@ payload! {
         reason: String,
         executions: u64,
         tasks: u64,
-        /// The number of erased histories: executions, their incidents, and tasks.
+        #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+        schedules: BTreeSet<ScheduleId>,
+        /// The number of erased histories: executions, their incidents, tasks and schedules.
         tombstones: u64,
         /// The sequences of the rejected inbox messages that were deleted.
         #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
@@ -73,5 +75,16 @@ payload! {
         /// The public key that signed the tombstones.
         signer: String,
         erased_at: Timestamp,
+        /// The deadline for deleting the bytes, which are already unreadable. `policy.erasure.completed` reports their
+        /// deletion. Omitted if they were deleted together with this event.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        delete_by: Option<Timestamp>,
+    }
+
+    /// The bytes of erased content were deleted from the broker, the storage and the continuous backup.
+    ErasureCompleted {
+        /// The versions of the workspace's `policy.erasure.recorded` events that are now complete.
+        records: BTreeSet<u64>,
+        completed_at: Timestamp,
     }
 }

@@ -33,7 +33,8 @@ message! {
     /// Specify either `containing` or `targets`. Not in the reference contract.
     input PreviewInput {
     }, optional {
-        /// Values of 4 to 256 characters. A search also requires the grants `evidence.read` and `execution.read`.
+        /// Values of up to 256 characters. One shorter than 4 only matches a requester or an end user. A search
+        /// also requires the grants `evidence.read` and `execution.read`.
         #[schemars(extend("x-pii" = true, "maxItems" = VALUES_MAX))]
         containing: Vec<String>,
         #[schemars(extend("maxItems" = TARGETS_MAX))]
@@ -71,8 +72,8 @@ message! {
         is_partial: bool,
     }
 
-    /// `controlPlane.erasure.request`: Requests an erasure, or extends the pending request with this name. The data remains until
-    /// the next erasure run. Not in the reference contract.
+    /// `controlPlane.erasure.request`: Requests an erasure, or extends the pending request with this name. By default, the data
+    /// is unreadable within a minute, and its bytes are deleted within an hour. Not in the reference contract.
     input RequestInput {
         name: ErasureName,
         #[schemars(extend("minItems" = 1, "maxItems" = TARGETS_MAX))]
@@ -111,20 +112,29 @@ message! {
         items: Vec<ErasureRequest>,
     }, optional {
         obstacles: Vec<ErasureCandidate>,
+        /// The signed receipt of the request `name`, once it is completed.
+        receipt: String,
+        /// Why nothing can be erased now, or why erased bytes cannot be deleted.
+        delay: String,
         position: Positions,
     }
 
     output ErasureRequest {
         name: ErasureName,
+        /// A request is `pending` until the bytes of all its targets are deleted.
         status: ErasureStatus,
         /// The principal that first made the request.
         requested_by: PrincipalId,
         reason: String,
         requested_at: Timestamp,
-        /// The time of the last extension, erasure or cancellation.
+        /// The time of the last extension, erasure, deletion or cancellation.
         updated_at: Timestamp,
+        /// The targets that are still readable.
         pending: Vec<Target>,
         /// The number of targets that have been erased.
         erased: u64,
+    }, optional {
+        /// The deadline for deleting the bytes of the erased targets. Omitted once they are deleted.
+        delete_by: Timestamp,
     }
 }

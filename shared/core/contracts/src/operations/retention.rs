@@ -9,8 +9,8 @@ use crate::{
 };
 
 message! {
-    /// `controlPlane.retention.set`: Sets how long the workspace keeps finished executions and tasks. They are erased
-    /// in the first erasure run after they expire. Not in the reference contract.
+    /// `controlPlane.retention.set`: Sets how long the workspace keeps finished executions and tasks. By default,
+    /// expired data is erased daily. Not in the reference contract.
     input SetInput {
     }, optional {
         /// The period after the last event. If omitted, everything is kept.
@@ -62,6 +62,8 @@ message! {
         keep_ms: u64,
         /// When data of this workspace was last erased.
         last_erased_at: Timestamp,
+        /// The earliest deadline for deleting the bytes of erased data. Omitted if none remain.
+        delete_by: Timestamp,
         position: Positions,
     }
 }

@@ -185,6 +185,7 @@ impl Stage {
             | EventName::RetentionChanged
             | EventName::ErasureRequested
             | EventName::ErasureCancelled
+            | EventName::ErasureCompleted
             | EventName::ErasureRecorded
             | EventName::TaskOpened
             | EventName::TaskContinued

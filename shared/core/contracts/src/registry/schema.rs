@@ -104,6 +104,7 @@ fn required_by_reference(event: EventName) -> Option<&'static [&'static str]> {
         | EventName::RetentionChanged
         | EventName::ErasureRequested
         | EventName::ErasureCancelled
+        | EventName::ErasureCompleted
         | EventName::ErasureRecorded
         | EventName::NoticesReported
         | EventName::IncidentResolved

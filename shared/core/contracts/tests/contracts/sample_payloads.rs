@@ -90,6 +90,7 @@ fn fields(event: EventName) -> Value {
         EventName::ErasureRecorded
         | EventName::ErasureRequested
         | EventName::ErasureCancelled
+        | EventName::ErasureCompleted
         | EventName::RetentionChanged => erasure(event),
         EventName::WorkspaceCreated => json!({
             "adminId": "ada", "adminTokenHash": "5e".repeat(32), "by": ada(), "createdAt": AT,
@@ -664,6 +665,7 @@ fn erasure(event: EventName) -> Value {
         EventName::ErasureCancelled => {
             json!({ "name": "privacy-12", "by": ada(), "reason": "Withdrawn", "cancelledAt": AT })
         }
+        EventName::ErasureCompleted => json!({ "records": [5, 6], "completedAt": AT }),
         EventName::RetentionChanged => json!({
             "change": { "keepMs": 86_400_000 }, "by": ada(), "reason": "Company policy", "changedAt": AT,
         }),

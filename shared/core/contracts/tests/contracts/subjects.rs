@@ -134,19 +134,31 @@ fn every_event_name_round_trips_and_has_a_writer() {
 }
 
 #[test]
-fn only_two_events_have_more_than_one_writer() {
+fn only_three_events_have_more_than_one_writer() {
     let shared: Vec<_> = EventName::ALL
         .into_iter()
         .filter(|event| event.writers().len() > 1)
         .collect();
-    assert_eq!(shared, [EventName::PlanRejected, EventName::IncidentRaised]);
+    assert_eq!(
+        shared,
+        [
+            EventName::ErasureRecorded,
+            EventName::PlanRejected,
+            EventName::IncidentRaised
+        ]
+    );
     assert_eq!(
         EventName::PlanRejected.writers(),
         [Service::Planner, Service::Verifier]
     );
     assert_eq!(
         Service::Projector.writable_events().collect::<Vec<_>>(),
-        [EventName::StepCompared, EventName::IncidentRaised]
+        [
+            EventName::ErasureRecorded,
+            EventName::ErasureCompleted,
+            EventName::StepCompared,
+            EventName::IncidentRaised
+        ]
     );
 }
 

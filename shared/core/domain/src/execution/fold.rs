@@ -237,6 +237,7 @@ fn apply(known: &mut ExecutionState, recorded: &RecordedEvent) -> FoldResult {
         | Event::RetentionChanged(_)
         | Event::ErasureRequested(_)
         | Event::ErasureCancelled(_)
+        | Event::ErasureCompleted(_)
         | Event::ErasureRecorded(_)
         | Event::NoticesReported(_)
         | Event::TaskOpened(_)

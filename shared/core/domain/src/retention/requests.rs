@@ -1,4 +1,5 @@
 //! Erasure requests. A target is pending until the record of an erasure lists it, or its request is cancelled.
+//! A request ends when it has no pending targets, and the bytes of the erased ones are deleted.
 
 use std::{cmp::Reverse, collections::BTreeMap, sync::Arc};
 
@@ -9,6 +10,7 @@ use contracts::{
     ids::ErasureName,
     operations::erasure::{ErasureRequest, ErasureStatus, PENDING_MAX},
     problem::{Code, Problem},
+    record::RecordedEvent,
     time::Timestamp,
 };
 
@@ -21,7 +23,11 @@ pub struct Requests(BTreeMap<ErasureName, Request>);
 struct Request {
     /// Each target with the event that last requested it.
     pending: BTreeMap<Target, Arc<ErasureRequested>>,
-    /// Everything except the pending targets.
+    /// The deadline of each incomplete record that erased some of the targets, by version.
+    deleting: BTreeMap<u64, Timestamp>,
+    /// Whether pending targets were withdrawn since the last extension.
+    is_cancelled: bool,
+    /// Everything except the pending targets and the deadline.
     summary: ErasureRequest,
 }
 
@@ -31,10 +37,12 @@ pub enum RequestError {
     NotFound(ErasureName),
     #[error("erasure request `{0}` is completed, so it cannot be cancelled")]
     Completed(ErasureName),
+    #[error("the targets of erasure request `{0}` are already erased, so it cannot be cancelled")]
+    Deleting(ErasureName),
     #[error("erasure request `{0}` is already completed or cancelled: use a new name")]
     Ended(ErasureName),
     #[error(
-        "a workspace can have only {PENDING_MAX} pending targets: request the others after the next erasure run"
+        "a workspace can have only {PENDING_MAX} pending targets: request the others once these are erased"
     )]
     TooMany,
 }
@@ -43,7 +51,7 @@ impl From<RequestError> for Problem {
     fn from(error: RequestError) -> Self {
         let code = match error {
             RequestError::NotFound(_) => Code::ErasureNotFound,
-            RequestError::Completed(_) => Code::Erased,
+            RequestError::Completed(_) | RequestError::Deleting(_) => Code::Erased,
             RequestError::Ended(_) | RequestError::TooMany => Code::InvalidInput,
         };
         Self::new(code, error.to_string())
@@ -55,8 +63,8 @@ impl Requests {
         clippy::wildcard_enum_match_arm,
         reason = "no other event concerns requests"
     )]
-    pub(super) fn apply(&mut self, event: &Event) {
-        match event {
+    pub(super) fn apply(&mut self, recorded: &RecordedEvent) {
+        match &recorded.event {
             Event::ErasureRequested(event) => {
                 let request = self
                     .0
@@ -65,12 +73,14 @@ impl Requests {
                 request
                     .pending
                     .extend(event.targets.iter().map(|it| (*it, Arc::clone(event))));
+                request.is_cancelled = false;
                 request.summary.updated_at = event.requested_at;
             }
             Event::ErasureCancelled(event) => {
                 if let Some(request) = self.0.get_mut(&event.name) {
                     request.pending.clear();
-                    request.update(ErasureStatus::Cancelled, event.cancelled_at);
+                    request.is_cancelled = true;
+                    request.update(event.cancelled_at);
                 }
             }
             Event::ErasureRecorded(event) => {
@@ -81,7 +91,21 @@ impl Requests {
                         .count();
                     if erased > 0 {
                         request.summary.erased += erased as u64;
-                        request.update(ErasureStatus::Completed, event.erased_at);
+                        if let Some(deadline) = event.delete_by {
+                            request.deleting.insert(recorded.version(), deadline);
+                        }
+                        request.update(event.erased_at);
+                    }
+                }
+            }
+            Event::ErasureCompleted(event) => {
+                for request in self.0.values_mut() {
+                    let deleted = request
+                        .deleting
+                        .extract_if(.., |version, _| event.records.contains(version))
+                        .count();
+                    if deleted > 0 {
+                        request.update(event.completed_at);
                     }
                 }
             }
@@ -91,11 +115,7 @@ impl Requests {
 
     /// Returns no event if the same principal has already requested these targets on the same terms.
     pub fn request(&self, request: ErasureRequested) -> Result<Vec<Event>, RequestError> {
-        if self
-            .0
-            .get(&request.name)
-            .is_some_and(|it| it.pending.is_empty())
-        {
+        if self.0.get(&request.name).is_some_and(Request::has_ended) {
             return Err(RequestError::Ended(request.name));
         }
         let earlier = |target| self.0.get(&request.name)?.pending.get(target);
@@ -120,10 +140,14 @@ impl Requests {
     }
 
     pub fn cancel(&self, cancellation: ErasureCancelled) -> Result<Vec<Event>, RequestError> {
-        match self.get(&cancellation.name)?.status {
-            ErasureStatus::Pending => Ok(vec![cancellation.into()]),
-            ErasureStatus::Cancelled => Ok(Vec::new()),
-            ErasureStatus::Completed => Err(RequestError::Completed(cancellation.name)),
+        match self.0.get(&cancellation.name) {
+            None => Err(RequestError::NotFound(cancellation.name)),
+            Some(request) if request.is_cancelled => Ok(Vec::new()),
+            Some(request) if request.has_ended() => Err(RequestError::Completed(cancellation.name)),
+            Some(request) if request.pending.is_empty() => {
+                Err(RequestError::Deleting(cancellation.name))
+            }
+            Some(_) => Ok(vec![cancellation.into()]),
         }
     }
 
@@ -143,8 +167,7 @@ impl Requests {
     }
 
     pub fn list(&self) -> Vec<ErasureRequest> {
-        let (mut ended, pending): (Vec<_>, Vec<_>) =
-            self.0.values().partition(|it| it.pending.is_empty());
+        let (mut ended, pending): (Vec<_>, Vec<_>) = self.0.values().partition(|it| it.has_ended());
         ended.sort_by_key(|it| Reverse(it.summary.updated_at));
         ended.truncate(LISTED_ENDED_MAX);
         pending
@@ -166,23 +189,35 @@ impl Request {
             updated_at: event.requested_at,
             pending: Vec::new(),
             erased: 0,
+            delete_by: None,
         };
         Self {
             pending: BTreeMap::new(),
+            deleting: BTreeMap::new(),
+            is_cancelled: false,
             summary,
         }
     }
 
-    fn update(&mut self, status_if_ended: ErasureStatus, at: Timestamp) {
+    fn has_ended(&self) -> bool {
+        self.pending.is_empty() && self.deleting.is_empty()
+    }
+
+    fn update(&mut self, at: Timestamp) {
         self.summary.updated_at = at;
-        if self.pending.is_empty() {
-            self.summary.status = status_if_ended;
+        if self.has_ended() {
+            self.summary.status = if self.is_cancelled {
+                ErasureStatus::Cancelled
+            } else {
+                ErasureStatus::Completed
+            };
         }
     }
 
     fn view(&self) -> ErasureRequest {
         ErasureRequest {
             pending: self.pending.keys().copied().collect(),
+            delete_by: self.deleting.values().max().copied(),
             ..self.summary.clone()
         }
     }

@@ -155,9 +155,10 @@ impl Auditor {
             .filter(|it| it.0.1 == target)
             .map(|it| *it.1)
             .max();
-        let is_expired = keep_ms
-            .zip(group.updated_at)
-            .is_some_and(|(ms, it)| it.plus_ms(ms) < at);
+        let is_expired = !matches!(target, Target::Schedule(_))
+            && keep_ms
+                .zip(group.updated_at)
+                .is_some_and(|(ms, it)| it.plus_ms(ms) < at);
         let obstacles = [
             ("it is not due", request.is_none() && !is_expired),
             (

@@ -262,6 +262,7 @@ impl Execution {
             | Event::RetentionChanged(_)
             | Event::ErasureRequested(_)
             | Event::ErasureCancelled(_)
+            | Event::ErasureCompleted(_)
             | Event::ErasureRecorded(_)
             | Event::NoticesReported(_)
             | Event::TaskOpened(_)

@@ -243,6 +243,7 @@ pub fn sample(name: EventName, world: &World) -> Event {
             reason: "Request 12".to_owned(),
             executions: 0,
             tasks: 0,
+            schedules: [].into(),
             tombstones: 0,
             messages: [1].into(),
             fulfilled: [].into(),
@@ -250,6 +251,13 @@ pub fn sample(name: EventName, world: &World) -> Event {
             oldest: None,
             signer: String::new(),
             erased_at: time,
+            delete_by: None,
+            rules,
+        }
+        .into(),
+        EventName::ErasureCompleted => contracts::events::workspace::ErasureCompleted {
+            records: [1].into(),
+            completed_at: time,
             rules,
         }
         .into(),

@@ -45,13 +45,19 @@ operations! {
             section: Section::Extension,
             pii: &["containing"],
             output_pii: &["items/*/found"],
-            errors: &[Code::ErasureNotFound, Code::ExecutionNotFound, Code::TaskNotFound, Code::PositionNotReached],
+            errors: &[
+                Code::ErasureNotFound, Code::ExecutionNotFound, Code::TaskNotFound, Code::ScheduleNotFound,
+                Code::PositionNotReached,
+            ],
             example: || json!({ "containing": ["customer@example.com"] }),
         }
     ErasureRequest = "controlPlane.erasure.request", erasure::RequestInput => erasure::RequestOutput,
         command(Grant::ErasureRequest) {
             section: Section::Extension,
-            errors: &[Code::ErasureNotFound, Code::ExecutionNotFound, Code::TaskNotFound, Code::Erased],
+            errors: &[
+                Code::ErasureNotFound, Code::ExecutionNotFound, Code::TaskNotFound, Code::ScheduleNotFound,
+                Code::Erased,
+            ],
             emits: &[EventName::ErasureRequested],
             example: || json!({
                 "name": "privacy-12", "targets": [format!("execution:{EXECUTION}")], "reason": "Customer request",

@@ -27,6 +27,7 @@ operations! {
             errors: &[
                 Code::OwnerUnknown,
                 Code::ScheduleExists,
+                Code::Erased,
                 Code::TooManySchedules,
                 Code::PlanRejected,
             ],
@@ -38,7 +39,7 @@ operations! {
         command(Grant::ScheduleDisable) {
             own_grant: Some(Grant::ScheduleDisableOwn),
             section: Section::Extension,
-            errors: &[Code::ScheduleNotFound],
+            errors: &[Code::ScheduleNotFound, Code::Erased],
             emits: &[EventName::ScheduleDisabled],
             example: || json!({
                 "scheduleId": "nightly-hello", "reason": "nobody is there at night",
