@@ -1,7 +1,8 @@
 //! `evidence checkpoint|get|verify`: lets third parties verify that the log has not been altered.
 //!
-//! * [`verify`]: verifies the output of `get`
+//! * [`verify`]: verifies the output of `get`; [`receipt`]: verifies an erasure receipt
 
+mod receipt;
 mod verify;
 
 use std::{
@@ -49,7 +50,7 @@ pub enum Command {
         #[command(flatten)]
         keys: Keys,
     },
-    /// Verify the output of `get` and replay its decisions; works offline
+    /// Verify evidence and replay its decisions, or verify an erasure receipt; works offline
     Verify(verify::Args),
 }
 
@@ -124,15 +125,16 @@ async fn update_checkpoint(global: &GlobalArgs, file: &Path, keys: &Keys) -> Res
     write(file, &output.checkpoint)?;
     global.screen().print_result(&output, || {
         let size = |checkpoint: &Checkpoint| checkpoint.trees.values().map(|tree| tree.size).sum();
-        let events = count(size(&now), "event");
+        // The trees include padding, so their size is not a number of events.
+let messages = count(size(&now), "message");
         let file = file.display();
         match &before {
             None => format!(
-                "{events} at {}, saved to {file}: later checkpoints will be verified against it",
+                "{messages} at {}, saved to {file}: later checkpoints will be verified against it",
                 now.at
             ),
             Some(before) => format!(
-                "{events} at {}, {} more than at {} and consistent with that checkpoint; saved to {file}",
+                "{messages} at {}, {} more than at {} and consistent with that checkpoint; saved to {file}",
                 now.at,
                 size(&now).saturating_sub(size(before)),
                 before.at

@@ -19,6 +19,7 @@ use audit::{
 };
 use client::failure::Failure;
 use contracts::ids::WorkspaceId;
+use replay::export::erasure_watch::ErasureWatch;
 use serde_json::json;
 use terminal::{screen::count, session::GlobalArgs};
 
@@ -51,11 +52,27 @@ pub struct Args {
 pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
     let period = Period::new(args.since, args.until, args.time_zone.as_deref())?;
     check_output_differs(args.from.as_deref(), args.output.as_deref())?;
+    let mut watch = ErasureWatch::without_records();
+    loop {
+        match create(&args, &period, global, &mut watch).await {
+            // Rows on standard output cannot be withdrawn.
+            Err(_) if args.output.is_some() && watch.restart() => {}
+            result => return result,
+        }
+    }
+}
+
+async fn create(
+    args: &Args,
+    period: &Period,
+    global: &GlobalArgs,
+    watch: &mut ErasureWatch,
+) -> Result<(), Failure> {
     let recording = if let Some(file) = &args.from {
         Recording::open(file).await?
     } else {
         let workspace = args.workspace.as_ref();
-        let filter = args.report.filter(&period);
+        let filter = args.report.filter(period);
         ApiLog::open(global, workspace, filter).await?.into()
     };
     let screen = global.screen();
@@ -66,8 +83,8 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
     };
     let write = async |output: Box<dyn Write + Send>| {
         let mut table = Table::start(BufWriter::new(output), format, args.report.columns())?;
-        let scope = (&period, args.workspace.as_ref());
-        let rows = write_rows(args.report, recording, scope, &mut table).await?;
+        let scope = (period, args.workspace.as_ref());
+        let rows = write_rows(args.report, recording, scope, &mut table, watch).await?;
         table.finish().map(|()| rows)
     };
     let Some(path) = &args.output else {

@@ -48,7 +48,7 @@ impl Timeline {
         stored_at: Option<Timestamp>,
     ) -> DecisionTime {
         let decision = Decision {
-            by: writer(&recorded.event),
+            by: writer(recorded),
             at: recorded.time(),
         };
         let decided_after = match &self.last {

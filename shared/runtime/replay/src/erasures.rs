@@ -3,8 +3,10 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use contracts::{
-    canonical::Digest, erasure::HistoryDigest, events::workspace::ErasureRecorded,
-    subject::AggregateId,
+    canonical::Digest,
+    erasure::HistoryDigest,
+    events::workspace::ErasureRecorded,
+    subject::{AggregateId, AggregateKind},
 };
 use domain::evidence::checkpoint::Verifier;
 use journal::erased::Stub;
@@ -14,12 +16,20 @@ use crate::{
     tasks::Place,
 };
 
-#[derive(Default, Clone)]
+#[derive(Default)]
 pub struct Erasures {
     /// The recorded erasures, by event hash.
     records: BTreeMap<Digest, Record>,
     /// The histories whose stubs have not all been read.
     open: BTreeMap<AggregateId, OpenHistory>,
+    /// The tombstones of schedules, which precede their records in the catalog.
+    unverified: Vec<SignedTombstone>,
+}
+
+struct SignedTombstone {
+    place: Place,
+    record: Digest,
+    note: String,
 }
 
 #[derive(Clone)]
@@ -30,7 +40,6 @@ struct Record {
     tombstones: u64,
 }
 
-#[derive(Clone)]
 struct OpenHistory {
     place: Place,
     signed: HistoryDigest,
@@ -38,6 +47,14 @@ struct OpenHistory {
 }
 
 impl Erasures {
+    /// Copies the records, for checking the stubs of other aggregates.
+    pub fn fork(&self) -> Self {
+        Self {
+            records: self.records.clone(),
+            ..Self::default()
+        }
+    }
+
     pub fn add_record(&mut self, place: Place, hash: Digest, event: Arc<ErasureRecorded>) {
         self.records.insert(
             hash,
@@ -58,17 +75,16 @@ impl Erasures {
     ) -> Result<(), &'static str> {
         let aggregate = &stub.subject.aggregate;
         if let Some(tombstone) = &stub.tombstone {
-            let record = self
-                .records
-                .get_mut(&tombstone.record)
-                .filter(|it| it.place.1.workspace == aggregate.workspace().as_str());
-            let record =
-                record.ok_or("the tombstone refers to an erasure that is not in the log")?;
-            let signer = record.event.signer.parse::<Verifier>();
-            if !signer.is_ok_and(|it| it.open_note(&String::from_utf8_lossy(payload)).is_ok()) {
-                return Err("the tombstone's signature is invalid");
+            let signed = SignedTombstone {
+                place: place.clone(),
+                record: tombstone.record,
+                note: String::from_utf8_lossy(payload).into_owned(),
+            };
+            if aggregate.kind() == AggregateKind::Schedule {
+                self.unverified.push(signed);
+            } else {
+                self.verify(&signed)?;
             }
-            record.tombstones += 1;
             self.open.insert(
                 aggregate.clone(),
                 OpenHistory {
@@ -91,7 +107,22 @@ impl Erasures {
         Ok(())
     }
 
+    fn verify(&mut self, tombstone: &SignedTombstone) -> Result<(), &'static str> {
+        let record = self
+            .records
+            .get_mut(&tombstone.record)
+            .filter(|it| it.place.1.workspace == tombstone.place.1.workspace);
+        let record = record.ok_or("the tombstone refers to an erasure that is not in the log")?;
+        let signer = record.event.signer.parse::<Verifier>();
+        if !signer.is_ok_and(|it| it.open_note(&tombstone.note).is_ok()) {
+            return Err("the tombstone's signature is invalid");
+        }
+        record.tombstones += 1;
+        Ok(())
+    }
+
     pub fn merge(&mut self, mut other: Self) {
+        self.unverified.append(&mut other.unverified);
         self.open.append(&mut other.open);
         for (hash, record) in other.records {
             self.records
@@ -103,7 +134,7 @@ impl Erasures {
 
     /// Returns the remaining differences, and the erasures that cover a replayed history. Any signer is accepted if
     /// `trusted` is empty.
-    pub fn check(self, trusted: &[Verifier]) -> (Vec<(u64, Difference)>, Vec<Erasure>) {
+    pub fn check(mut self, trusted: &[Verifier]) -> (Vec<(u64, Difference)>, Vec<Erasure>) {
         let mut differences = Vec::new();
         let mut erasures = Vec::new();
         let mut report = |(number, place): Place, message: String| {
@@ -117,6 +148,11 @@ impl Erasures {
                 },
             ));
         };
+        for tombstone in std::mem::take(&mut self.unverified) {
+            if let Err(message) = self.verify(&tombstone) {
+                report(tombstone.place, message.to_owned());
+            }
+        }
         for OpenHistory {
             place,
             signed,

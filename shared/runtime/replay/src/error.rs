@@ -4,7 +4,7 @@ use contracts::ids::{ExecutionId, WorkspaceId};
 use journal::{Unavailable, tail::TailError};
 
 use crate::{
-    export::{ExportError, file::FileError},
+    export::{ExportError, erasure_watch::Interrupted, file::FileError},
     remote::RemoteError,
 };
 
@@ -23,6 +23,8 @@ pub enum ReplayError {
     File(#[from] FileError),
     #[error(transparent)]
     Remote(RemoteError),
+    #[error(transparent)]
+    Interrupted(#[from] Interrupted),
 }
 
 impl ReplayError {
@@ -35,6 +37,7 @@ impl ReplayError {
             | Self::Tail(TailError::BeyondEnd { .. })
             | Self::NotFound { .. }
             | Self::File(_)
+            | Self::Interrupted(_)
             | Self::Remote(_) => false,
         }
     }

@@ -9,6 +9,7 @@
 //!
 //! * [`file`], [`lines`]: read an export
 //! * [`writer`]: writes an export
+//! * [`erasure_watch`]: detects an erasure during a read
 
 use std::time::Duration;
 
@@ -18,16 +19,23 @@ use contracts::{
     position::{Position, Positions, StreamId},
     time::Timestamp,
 };
+use domain::evidence::tree;
 use journal::{
     Journal, Unavailable,
+    erased::Stub,
     stored::{Entry, Raw},
     tail::{Scope, Tail, TailError},
 };
 use serde::{Deserialize, Serialize};
 use tokio::{io::AsyncWrite, time::timeout};
 
-use self::{file::Message, writer::ExportWriter};
+use self::{
+    erasure_watch::{ErasureWatch, Interrupted},
+    file::Message,
+    writer::ExportWriter,
+};
 
+pub mod erasure_watch;
 pub mod file;
 mod lines;
 pub mod writer;
@@ -73,6 +81,14 @@ pub enum Item {
 pub struct Omitted {
     pub first: Position,
     pub leaves: Vec<Digest>,
+}
+
+impl Omitted {
+    /// Returns the number of events, without padding.
+    pub(crate) fn events(&self) -> u64 {
+        let padding = tree::leaf(Stub::padding_hash().bytes());
+        self.leaves.iter().filter(|it| **it != padding).count() as u64
+    }
 }
 
 impl Item {
@@ -165,12 +181,15 @@ pub enum ExportError {
     Encode(#[from] serde_json::Error),
     #[error("cannot write the export")]
     Write(#[from] std::io::Error),
+    #[error(transparent)]
+    Interrupted(#[from] Interrupted),
 }
 
 /// The summary of an export.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct ExportSummary {
+    /// Does not include padding.
     pub messages: u64,
     /// The number of events of other workspaces, of which the export contains only hashes.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -185,6 +204,7 @@ pub struct ExportSummary {
 pub async fn run(
     journal: &dyn Journal,
     output: &mut (dyn AsyncWrite + Send + Unpin),
+    watch: &mut ErasureWatch,
 ) -> Result<ExportSummary, ExportError> {
     let ends = last_sequences(journal).await?;
     let mut positions = Positions::start();
@@ -200,10 +220,12 @@ pub async fn run(
         let mut reader = StreamReader::open(journal, stream, end).await?;
         while let Some(entries) = reader.next().await? {
             for entry in &entries {
+                watch.observe(entry)?;
                 writer.write_entry(entry).await?;
             }
         }
     }
+    watch.require_records()?;
     writer.finish().await
 }
 

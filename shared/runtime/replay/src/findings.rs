@@ -132,6 +132,7 @@ impl Findings {
             summary: all.summary,
             erasures,
             active_tasks,
+            matched_checkpoint: None,
             omitted: (all.omitted > 0).then_some(all.omitted),
             decisions_rederived: check == Check::Everything,
             differences: sort_and_truncate(differences, LISTED_MAX),

@@ -33,7 +33,7 @@ pub fn check_headers(
     trace: Option<&str>,
 ) -> Vec<HeaderError> {
     let event = &recorded.event;
-    let Some(writer) = writer(event) else {
+    let Some(writer) = writer(recorded) else {
         return vec![HeaderError {
             kind: DifferenceKind::Writer,
             message: "the event does not specify a known service as its writer",
@@ -84,7 +84,7 @@ pub fn has_expected_id(recorded: &RecordedEvent) -> bool {
         ..Cause::default()
     };
     let event = &recorded.event;
-    let writer = writer(event).unwrap_or(Service::Intake);
+    let writer = writer(recorded).unwrap_or(Service::Intake);
     let aggregate = &recorded.subject.aggregate;
     let sealed = Attributes::sealed(
         aggregate,

@@ -124,10 +124,10 @@ impl Lanes {
 
     /// Accounts for events of which only the hashes are known.
     pub fn skip(&mut self, omitted: &Omitted) {
+        self.primary.findings.omitted += omitted.events();
         let stream = omitted.first.stream;
         for (sequence, leaf) in (omitted.first.sequence..).zip(&omitted.leaves) {
             let position = Position { stream, sequence };
-            self.primary.findings.omitted += 1;
             self.check_gap(position);
             if stream == StreamId::Catalogue {
                 self.primary.set_catalogue_end(sequence);

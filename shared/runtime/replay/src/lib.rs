@@ -69,7 +69,10 @@ pub use crate::{
     selection::{Check, Selection},
     source::{Proofs, Source},
 };
-use crate::{findings::Findings, lanes::Completeness, report::LISTED_MAX};
+use crate::{
+    export::erasure_watch::ErasureWatch, findings::Findings, lanes::Completeness,
+    report::LISTED_MAX,
+};
 
 /// Replay options.
 #[derive(Clone)]
@@ -124,7 +127,7 @@ pub async fn run_with(
     run_with_options(source, selection, &options, &mut |_| {}).await
 }
 
-/// Like [`run`], with options and progress reports.
+/// Like [`run`], with options and progress reports. Starts again if an erasure interrupts the read.
 pub async fn run_with_options(
     source: Source,
     selection: &Selection,
@@ -145,26 +148,52 @@ pub async fn run_with_options(
         // A single aggregate cannot be replayed in parallel.
         Selection::One { .. } => 0,
     };
-    let evaluator = Arc::clone(&options.evaluator);
-    let primary = walk::Walk::new(selection, options.check, evaluator, options.unfinished_max);
-    let mut lanes = lanes::Lanes::new(primary, completeness, threads);
-    if let Some(checkpoint) = &options.checkpoint {
-        lanes.require_checkpoint(checkpoint);
-    }
+    let new_lanes = || {
+        let evaluator = Arc::clone(&options.evaluator);
+        let primary = walk::Walk::new(selection, options.check, evaluator, options.unfinished_max);
+        let mut lanes = lanes::Lanes::new(primary, completeness, threads);
+        if let Some(checkpoint) = &options.checkpoint {
+            lanes.require_checkpoint(checkpoint);
+        }
+        lanes
+    };
+    let mut lanes = new_lanes();
+    let mut watch = ErasureWatch::default();
     match source {
         Source::Journal(journal) => {
-            source::read_journal(&journal, selection, &mut lanes, progress).await?;
+            while let Err(error) =
+                source::read_journal(&journal, selection, &mut lanes, &mut watch, progress).await
+            {
+                if !watch.restart() {
+                    return Err(error);
+                }
+                lanes = new_lanes();
+            }
         }
-        Source::Remote(log) => source::read_remote(log, &mut lanes, progress).await?,
+        Source::Remote(mut log) => {
+            while let Err(error) =
+                source::read_remote(log.as_mut(), &mut lanes, &mut watch, progress).await
+            {
+                if !watch.restart() {
+                    return Err(error);
+                }
+                log.reopen().await.map_err(ReplayError::Remote)?;
+                lanes = new_lanes();
+            }
+        }
         Source::File(path) => source::read_file(&path, &mut lanes, progress).await?,
         Source::Proofs(proofs) => source::read_proofs(proofs, &mut lanes).await,
     }
-    let report = Findings::report(
+    let mut report = Findings::report(
         lanes.finish().await,
         options.check,
         options.unfinished_max,
         &options.trusted_keys,
     );
+    // Matching hashes alone prove too little, because a forged stub can state any hash.
+    if report.summary.differences == 0 {
+        report.matched_checkpoint = options.checkpoint.as_ref().map(|it| it.at);
+    }
     match selection {
         Selection::One {
             workspace,

@@ -3,6 +3,7 @@
 use contracts::{
     event::{Event, Service},
     events::planner::RejectionCause,
+    record::RecordedEvent,
     time::Timestamp,
 };
 
@@ -11,10 +12,20 @@ use contracts::{
     clippy::wildcard_enum_match_arm,
     reason = "every other event has one writer"
 )]
-pub fn writer(event: &Event) -> Option<Service> {
-    match event {
+pub fn writer(recorded: &RecordedEvent) -> Option<Service> {
+    match &recorded.event {
         Event::PlanRejected(event) if is_planner_cause(event.cause) => Some(Service::Planner),
         Event::PlanRejected(_) => Some(Service::Verifier),
+        Event::ErasureRecorded(event) if event.delete_by.is_some() => Some(Service::Projector),
+        // A record that leaves no bytes to delete can also be the projector's.
+        Event::ErasureRecorded(_)
+            if recorded
+                .attributes
+                .source
+                .ends_with(Service::Projector.as_str()) =>
+        {
+            Some(Service::Projector)
+        }
         Event::IncidentRaised(event) => Service::ALL
             .into_iter()
             .find(|service| service.as_str() == event.service),
@@ -66,6 +77,7 @@ pub fn requested_at(event: &Event) -> Option<Timestamp> {
         Event::NoticeTestRequested(event) => event.requested_at,
         Event::WorkspaceCreated(event) => event.created_at,
         Event::ErasureRecorded(event) => event.erased_at,
+        Event::ErasureCompleted(event) => event.completed_at,
         Event::RetentionChanged(event) => event.changed_at,
         Event::ErasureRequested(event) => event.requested_at,
         Event::ErasureCancelled(event) => event.cancelled_at,

@@ -8,6 +8,8 @@ use crate::export::{Header, Item};
 pub type NextItems<'a> =
     Pin<Box<dyn Future<Output = Result<Option<Vec<Item>>, RemoteError>> + Send + 'a>>;
 
+pub type Reopened<'a> = Pin<Box<dyn Future<Output = Result<(), RemoteError>> + Send + 'a>>;
+
 /// The API client's error.
 pub type RemoteError = Box<dyn Error + Send + Sync>;
 
@@ -16,4 +18,7 @@ pub trait RemoteLog: Send {
     fn header(&self) -> &Header;
 
     fn next_items(&mut self) -> NextItems<'_>;
+
+    /// Starts again, with a new snapshot.
+    fn reopen(&mut self) -> Reopened<'_>;
 }

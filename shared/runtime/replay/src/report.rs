@@ -7,6 +7,7 @@ use contracts::{
     ids::WorkspaceId,
     position::Position,
     subject::Subject,
+    time::Timestamp,
     truncate,
     wording::{count, sanitize_text},
 };
@@ -40,6 +41,9 @@ pub struct Report {
     /// The erasures that cover a replayed history.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub erasures: Vec<Erasure>,
+    /// The time of the checkpoint that the log was verified against, if there are no differences.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub matched_checkpoint: Option<Timestamp>,
 }
 
 #[derive(Debug, Clone, PartialEq, Serialize)]
@@ -57,11 +61,17 @@ impl fmt::Display for Erasure {
         let record = &self.record;
         let executions = count(record.executions, "execution");
         let tasks = count(record.tasks, "task");
+        let schedules = count(record.schedules.len() as u64, "schedule");
+        let erased = if record.schedules.is_empty() {
+            format!("{executions} and {tasks}")
+        } else {
+            format!("{executions}, {tasks} and {schedules}")
+        };
         let [by, reason, signer] =
             [&record.erased_by, &record.reason, &record.signer].map(|it| sanitize_text(it));
         write!(
             f,
-            "{}: {executions} and {tasks} erased at {} by {by}: {reason}",
+            "{}: {erased} erased at {} by {by}: {reason}",
             self.workspace, record.erased_at
         )?;
         if !self.signer_verified {
@@ -219,6 +229,7 @@ impl Default for Report {
             active_tasks: Vec::new(),
             omitted: None,
             erasures: Vec::new(),
+            matched_checkpoint: None,
         }
     }
 }
@@ -416,6 +427,9 @@ impl fmt::Display for Report {
             "{} {skipped_label}, {differences}, {} unfinished",
             summary.not_rederived, summary.unfinished
         )?;
+        if let Some(at) = self.matched_checkpoint {
+            writeln!(f, "the log matches the checkpoint of {at}")?;
+        }
         if let Some(omitted) = self.omitted {
             writeln!(
                 f,

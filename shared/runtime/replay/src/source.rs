@@ -17,6 +17,7 @@ use crate::{
     error::ReplayError,
     export::{
         self, Item, StreamReader,
+        erasure_watch::ErasureWatch,
         file::{ExportReader, Message},
     },
     lanes::Lanes,
@@ -53,6 +54,7 @@ pub async fn read_journal(
     journal: &Arc<dyn Journal>,
     selection: &Selection,
     lanes: &mut Lanes,
+    watch: &mut ErasureWatch,
     progress: ProgressCallback<'_>,
 ) -> Result<(), ReplayError> {
     let ends = export::last_sequences(journal.as_ref()).await?;
@@ -63,11 +65,11 @@ pub async fn read_journal(
     };
     for (stream, end) in ends {
         if stream == StreamId::Catalogue {
-            read_stream(journal, stream, end, lanes, &mut counter).await?;
+            read_stream(journal, stream, end, lanes, watch, &mut counter).await?;
             continue;
         }
         match selection {
-            Selection::All => read_stream(journal, stream, end, lanes, &mut counter).await?,
+            Selection::All => read_stream(journal, stream, end, lanes, watch, &mut counter).await?,
             Selection::One {
                 workspace,
                 execution,
@@ -75,13 +77,15 @@ pub async fn read_journal(
                 let aggregate = AggregateId::execution(workspace.clone(), *execution);
                 if journal.stream_count().stream_of(&aggregate) == stream {
                     let incidents = AggregateId::incident(workspace.clone(), aggregate.id());
-                    read_aggregate(journal, &aggregate, stream, end, lanes, &mut counter).await?;
-                    read_aggregate(journal, &incidents, stream, end, lanes, &mut counter).await?;
+                    read_aggregate(journal, &aggregate, stream, end, lanes, watch, &mut counter)
+                        .await?;
+                    read_aggregate(journal, &incidents, stream, end, lanes, watch, &mut counter)
+                        .await?;
                 }
             }
         }
     }
-    Ok(())
+    Ok(watch.require_records()?)
 }
 
 /// Reads a whole stream, up to sequence number `end`.
@@ -90,14 +94,16 @@ async fn read_stream(
     stream: StreamId,
     end: u64,
     lanes: &mut Lanes,
+    watch: &mut ErasureWatch,
     counter: &mut Counter<'_>,
 ) -> Result<(), ReplayError> {
     if lanes.lanes_max() == 0 {
-        return scan(journal, stream, end, None, lanes, counter).await;
+        return scan(journal, stream, end, None, lanes, watch, counter).await;
     }
     let mut reader = StreamReader::open(journal.as_ref(), stream, end).await?;
     while let Some(entries) = reader.next().await? {
         let read = entries.len() as u64;
+        entries.iter().try_for_each(|it| watch.observe(it))?;
         lanes.process(entries).await;
         counter.add(read);
     }
@@ -112,6 +118,7 @@ async fn scan(
     end: u64,
     only: Option<&AggregateId>,
     lanes: &mut Lanes,
+    watch: &mut ErasureWatch,
     counter: &mut Counter<'_>,
 ) -> Result<(), ReplayError> {
     let only = only.map(|aggregate| format!("{}.", aggregate.prefix()));
@@ -123,6 +130,7 @@ async fn scan(
         if let Some(only) = &only {
             entries.retain(|entry| entry.raw.subject.starts_with(only));
         }
+        entries.iter().try_for_each(|it| watch.observe(it))?;
         lanes.process(entries).await;
         counter.add(read);
     }
@@ -137,6 +145,7 @@ async fn read_aggregate(
     stream: StreamId,
     end: u64,
     lanes: &mut Lanes,
+    watch: &mut ErasureWatch,
     counter: &mut Counter<'_>,
 ) -> Result<(), ReplayError> {
     let head = match journal.head(aggregate).await {
@@ -149,7 +158,7 @@ async fn read_aggregate(
             | LoadError::Erased(_)
             | LoadError::Newer { .. },
         ) => {
-            return scan(journal, stream, end, Some(aggregate), lanes, counter).await;
+            return scan(journal, stream, end, Some(aggregate), lanes, watch, counter).await;
         }
     };
     let scope = Scope::Aggregate(aggregate.clone());
@@ -160,6 +169,7 @@ async fn read_aggregate(
         // Ignore events appended since the replay started, because they may depend on a newer catalog than the one
         // that was read.
         entries.retain(|entry| entry.position.sequence <= end.min(head));
+        entries.iter().try_for_each(|it| watch.observe(it))?;
         lanes.process(entries).await;
         if is_last {
             return Ok(());
@@ -210,8 +220,9 @@ pub async fn read_file(
 }
 
 pub async fn read_remote(
-    mut log: Box<dyn RemoteLog>,
+    log: &mut dyn RemoteLog,
     lanes: &mut Lanes,
+    watch: &mut ErasureWatch,
     progress: ProgressCallback<'_>,
 ) -> Result<(), ReplayError> {
     let end = &log.header().positions;
@@ -222,9 +233,14 @@ pub async fn read_remote(
         progress,
     };
     while let Some(items) = log.next_items().await.map_err(ReplayError::Remote)? {
+        for item in &items {
+            if let Item::Message(message) = item {
+                watch.observe(&message.entry)?;
+            }
+        }
         counter.add(process_items(items, lanes).await);
     }
-    Ok(())
+    Ok(watch.require_records()?)
 }
 
 /// Processes the items in order, and returns the number of events that they cover.

@@ -91,7 +91,7 @@ impl Walk {
             self.unfinished_max,
         );
         fork.catalogues = self.catalogues.clone();
-        fork.findings.erasures = self.findings.erasures.clone();
+        fork.findings.erasures = self.findings.erasures.fork();
         fork
     }
 

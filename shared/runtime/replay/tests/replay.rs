@@ -33,6 +33,8 @@ mod counts;
 mod deciders;
 #[path = "replay/documents.rs"]
 mod documents;
+#[path = "replay/erasures.rs"]
+mod erasures;
 #[path = "replay/forgery.rs"]
 mod forgery;
 #[path = "replay/histories.rs"]

@@ -16,7 +16,7 @@ use contracts::{
 };
 use replay::{
     export::{Header, InvalidLine, Item, Line, OmittedLine, file::Message},
-    remote::{NextItems, RemoteLog},
+    remote::{NextItems, RemoteLog, Reopened},
 };
 use terminal::session::{GlobalArgs, Session};
 
@@ -142,6 +142,7 @@ fn decode_event(event: StoredEvent) -> Result<Item, InvalidLine> {
 pub struct ApiLog {
     session: Session,
     header: Header,
+    first_input: ListInput,
     /// The request for the next page, if there is one.
     next_input: Option<ListInput>,
     buffered: VecDeque<Item>,
@@ -166,6 +167,7 @@ impl ApiLog {
         let mut log = Self {
             session,
             header: Header::new(page.streams, page.end.clone()),
+            first_input: input.clone(),
             next_input: None,
             buffered: VecDeque::new(),
         };
@@ -197,6 +199,16 @@ impl ApiLog {
 impl RemoteLog for ApiLog {
     fn header(&self) -> &Header {
         &self.header
+    }
+
+    fn reopen(&mut self) -> Reopened<'_> {
+        Box::pin(async move {
+            let input = self.first_input.clone();
+            let page = Page::fetch(&self.session, &input, RetryLimits::IN_PROGRESS).await?;
+            self.header = Header::new(page.streams, page.end.clone());
+            self.accept(input, page);
+            Ok(())
+        })
     }
 
     fn next_items(&mut self) -> NextItems<'_> {

@@ -3,7 +3,7 @@
 //! * `steps`: votes and automatic decisions; `titles`: what each call does
 //! * `interventions`: corrections, resolutions, retries, pauses and cancellations
 //! * `changes`: changes to principals, policies, skills, holds, schedules and notification rules
-//! * [`erasures`]: the tombstones of erased executions and tasks
+//! * [`erasures`]: the tombstones of erased executions, tasks and schedules
 //! * [`period`]: the period and its time zone
 //! * [`table`]: writes rows as CSV or JSON Lines
 
@@ -18,9 +18,11 @@ mod titles;
 use std::io::Write;
 
 use client::failure::Failure;
-use contracts::{event::EventName, facts::Actor, ids::WorkspaceId, record::RecordedEvent};
+use contracts::{
+    event::EventName, facts::Actor, ids::WorkspaceId, record::RecordedEvent, subject::AggregateKind,
+};
 use journal::erased::Stub;
-use replay::export::file::Message;
+use replay::export::{erasure_watch::ErasureWatch, file::Message};
 
 use self::{
     changes::Changes, erasures::Erasures, interventions::Interventions, period::Period,
@@ -38,7 +40,7 @@ pub enum ReportKind {
     Interventions,
     /// Changes to users, policies, skills, holds, schedules and notification rules
     Changes,
-    /// Erased executions and tasks, with the summary that remains of each
+    /// Erased executions, tasks and schedules, with their remaining summaries
     Erasures,
 }
 
@@ -51,7 +53,7 @@ trait RowSource {
     fn apply(&mut self, recorded: &RecordedEvent, period: &Period) -> Vec<Cells>;
 
     /// Returns the row for an erased event, and the event that dates it.
-    fn apply_stub(&self, _: &Stub, _: &Period) -> Option<(&RecordedEvent, Cells)> {
+    fn apply_stub(&mut self, _: &Stub, _: &Period) -> Option<(&RecordedEvent, Cells)> {
         None
     }
 }
@@ -103,6 +105,17 @@ impl ReportKind {
         }
     }
 
+    /// Returns the kind of history whose erasure removes rows from the report.
+    const fn erasable_source(self) -> Option<AggregateKind> {
+        match self {
+            Self::Approvals | Self::Decisions | Self::Interventions => {
+                Some(AggregateKind::Execution)
+            }
+            Self::Changes => Some(AggregateKind::Schedule),
+            Self::Erasures => None,
+        }
+    }
+
     fn row_source(self) -> Box<dyn RowSource + Send> {
         match self {
             Self::Approvals => Box::new(Steps::votes()),
@@ -120,6 +133,7 @@ pub async fn write_rows<W: Write>(
     mut recording: Recording,
     (period, workspace): (&Period, Option<&WorkspaceId>),
     table: &mut Table<W>,
+    watch: &mut ErasureWatch,
 ) -> Result<u64, Failure> {
     let mut source = kind.row_source();
     let mut count = 0;
@@ -136,16 +150,21 @@ pub async fn write_rows<W: Write>(
         let last = cells.split_off(cells.len() - kind.last_columns().len());
         table.write_row(&[start, cells, vec![recorded.id().to_string()], last].concat())
     };
+    let is_live = matches!(recording, Recording::Api(_));
     // The API has already checked the workspace.
-    let mut missing = if matches!(recording, Recording::Api(_)) {
-        None
-    } else {
-        workspace
-    };
+    let mut missing = if is_live { None } else { workspace };
     while let Some(Message { entry, is_modified }) = recording.next().await? {
+        if is_live {
+            watch
+                .observe(&entry)
+                .map_err(|error| Failure::Inconclusive(Box::new(error)))?;
+        }
         if !is_modified && let Some(stub) = entry.stub() {
             if workspace.is_none_or(|it| it == stub.subject.aggregate.workspace()) {
-                erased += u64::from(erasures::was_active(stub, period));
+                erased += u64::from(
+                    erasures::was_active(stub, period)
+                        && Some(stub.subject.aggregate.kind()) == kind.erasable_source(),
+                );
                 source
                     .apply_stub(stub, period)
                     .map_or(Ok(()), |(record, cells)| write(record, cells))?;
@@ -172,9 +191,11 @@ pub async fn write_rows<W: Write>(
             write(recorded, cells)?;
         }
     }
-    if erased > 0 && !matches!(kind, ReportKind::Changes | ReportKind::Erasures) {
-        let executions = contracts::wording::count(erased, "erased execution");
-        eprintln!("warning: the report omits {executions}: see `report erasures`");
+    if erased > 0
+        && let Some(source) = kind.erasable_source()
+    {
+        let omitted = contracts::wording::count(erased, &format!("erased {}", source.as_str()));
+        eprintln!("warning: the report omits {omitted}: see `report erasures`");
     }
     missing.map_or(Ok(count), |workspace| {
         Err(Failure::Usage(format!(

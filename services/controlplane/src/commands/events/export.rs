@@ -9,11 +9,11 @@ use anyhow::Context as _;
 use audit::remote::{ApiLog, Filter, is_api_only};
 use client::failure::Failure;
 use replay::{
-    export::{self, ExportSummary, writer::ExportWriter},
+    export::{self, ExportSummary, Item, erasure_watch::ErasureWatch, writer::ExportWriter},
     remote::RemoteLog as _,
 };
 use terminal::{screen::count, session::GlobalArgs};
-use tokio::fs::File;
+use tokio::{fs::File, io::AsyncWriteExt as _};
 
 #[derive(Debug, clap::Args)]
 pub struct Args {
@@ -23,16 +23,14 @@ pub struct Args {
 }
 
 pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
-    let context = global.context()?;
     let output = args.output.as_deref();
-    let exported = if is_api_only(&context) {
-        let log = ApiLog::open(global, None, Filter::whole_log()).await?;
-        export_workspace(log, create(output).await?).await?
-    } else {
-        let journal = ops::log::open_for_export(&context, "events export").await?;
-        let exported = export::run(journal.as_ref(), &mut create(output).await?).await;
-        journal.close().await;
-        exported.map_err(anyhow::Error::new)?
+    let mut watch = ErasureWatch::default();
+    let exported = loop {
+        match write(global, output, &mut watch).await {
+            // Lines in a pipe cannot be withdrawn.
+            Err(_) if output.is_some_and(Path::is_file) && watch.restart() => {}
+            result => break result?,
+        }
     };
     if let Some(path) = output {
         global.screen().print_result(&exported, || {
@@ -54,12 +52,43 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
     Ok(())
 }
 
-async fn export_workspace(mut log: ApiLog, output: File) -> Result<ExportSummary, Failure> {
+async fn write(
+    global: &GlobalArgs,
+    output: Option<&Path>,
+    watch: &mut ErasureWatch,
+) -> Result<ExportSummary, Failure> {
+    let context = global.context()?;
+    let mut file;
+    let exported = if is_api_only(&context) {
+        let log = ApiLog::open(global, None, Filter::whole_log()).await?;
+        file = create(output).await?;
+        export_workspace(log, &mut file, watch).await
+    } else {
+        let journal = ops::log::open_for_export(&context, "events export").await?;
+        file = create(output).await?;
+        let exported = export::run(journal.as_ref(), &mut file, watch).await;
+        journal.close().await;
+        exported.map_err(|error| anyhow::Error::new(error).into())
+    };
+    // A failed export can have a write in flight, which would corrupt the next attempt's file.
+    let _ = file.flush().await;
+    exported
+}
+
+async fn export_workspace(
+    mut log: ApiLog,
+    output: &mut File,
+    watch: &mut ErasureWatch,
+) -> Result<ExportSummary, Failure> {
     let writer = ExportWriter::start(output, log.header()).await;
     let mut writer = writer.map_err(anyhow::Error::new)?;
     while let Some(item) = log.next_item().await? {
+        if let Item::Message(message) = &item {
+            watch.observe(&message.entry).map_err(anyhow::Error::new)?;
+        }
         writer.write_item(item).await.map_err(anyhow::Error::new)?;
     }
+    watch.require_records().map_err(anyhow::Error::new)?;
     Ok(writer.finish().await.map_err(anyhow::Error::new)?)
 }
 

@@ -16,7 +16,7 @@ use contracts::{
     time::Timestamp,
 };
 use domain::trace::Payloads;
-use journal::{Journal, stored::Entry};
+use journal::{Journal, erased::Stub, stored::Entry};
 use replay::export::{self, StreamReader, file::Message};
 use serde_json::json;
 use terminal::{
@@ -188,7 +188,7 @@ impl Args {
             Some(EventSelector::Id(id)) => recorded.as_ref().is_ok_and(|it| it.id() == *id),
             None => true,
         };
-        if !matches_position {
+        if !matches_position || entry.stub().is_some_and(Stub::is_padding) {
             return false;
         }
         if let Ok(recorded) = recorded {

@@ -1,7 +1,7 @@
 //! Writes the lines of an export and computes its summary.
 
 use contracts::{canonical::Digest, position::Positions};
-use journal::stored::Entry;
+use journal::{erased::Stub, stored::Entry};
 use serde::Serialize;
 use sha2::{Digest as _, Sha256};
 use tokio::io::{AsyncWrite, AsyncWriteExt as _, BufWriter};
@@ -31,7 +31,9 @@ impl<W: AsyncWrite + Unpin> ExportWriter<W> {
     }
 
     pub async fn write_entry(&mut self, entry: &Entry) -> Result<(), ExportError> {
-        self.messages += 1;
+        if !entry.stub().is_some_and(Stub::is_padding) {
+            self.messages += 1;
+        }
         self.write_line(&Line::from(entry)).await
     }
 
@@ -39,7 +41,7 @@ impl<W: AsyncWrite + Unpin> ExportWriter<W> {
         match item {
             Item::Message(message) => self.write_entry(&message.entry).await,
             Item::Omitted(omitted) => {
-                self.omitted += omitted.leaves.len() as u64;
+                self.omitted += omitted.events();
                 let line = OmittedLine {
                     stream: omitted.first.stream.name(),
                     sequence: omitted.first.sequence,

@@ -2,7 +2,12 @@
 
 use std::sync::Arc;
 
-use contracts::{event::Event, position::Position, record::RecordedEvent, subject::AggregateKind};
+use contracts::{
+    event::Event,
+    position::{Position, StreamId},
+    record::RecordedEvent,
+    subject::AggregateKind,
+};
 use journal::{erased::Stub, stored::Entry};
 
 use super::{Modification, Walk};
@@ -34,11 +39,18 @@ impl Walk {
         modification: Option<Modification>,
     ) {
         let aggregate = &stub.subject.aggregate;
+        if entry.position.stream == StreamId::Catalogue {
+            // Only schedules have stubs here, and no replayed decision depends on one.
+            self.catalogues.set_end(entry.position.sequence);
+        }
         if !self.selection.includes(aggregate) {
             return;
         }
         let location = EventLocation::of(entry.position, &stub.subject);
         self.report_modified(&location, modification);
+        if stub.is_padding() {
+            return;
+        }
         let findings = &mut self.findings;
         findings.summary.events += 1;
         if let Some(tombstone) = &stub.tombstone {

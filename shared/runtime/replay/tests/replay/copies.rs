@@ -16,7 +16,7 @@ use journal::{
 };
 use replay::{
     Options, ReplayError, Report, Selection, Source,
-    export::{self, Header, Line},
+    export::{self, Header, Line, erasure_watch::ErasureWatch},
 };
 use serde_json::Value;
 use tempfile::NamedTempFile;
@@ -30,7 +30,9 @@ pub struct Copy {
 impl Copy {
     pub async fn of(journal: &dyn Journal) -> Self {
         let mut written = Vec::new();
-        export::run(journal, &mut written).await.unwrap();
+        export::run(journal, &mut written, &mut ErasureWatch::default())
+            .await
+            .unwrap();
         let text = String::from_utf8(written).unwrap();
         let mut lines = text.lines();
         Self {

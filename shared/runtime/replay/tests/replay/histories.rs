@@ -55,6 +55,7 @@ async fn the_histories_contain_every_event_that_has_a_decider() {
         EventName::ErasureRequested,
         EventName::ErasureCancelled,
         EventName::ErasureRecorded,
+        EventName::ErasureCompleted,
         EventName::RetentionChanged,
         EventName::PrincipalAdded,
         EventName::PrincipalChanged,

@@ -23,7 +23,7 @@ use crate::{
     worker::Worker,
 };
 
-fn id() -> ScheduleId {
+pub fn id() -> ScheduleId {
     "hourly".parse().unwrap()
 }
 

@@ -20,7 +20,7 @@ use crate::{
 };
 
 /// Returns a checkpoint that covers the whole log.
-fn checkpoint(copy: &Copy) -> Checkpoint {
+pub fn checkpoint(copy: &Copy) -> Checkpoint {
     let streams = StreamCount::try_new(copy.header.streams).unwrap().streams();
     let trees = streams
         .into_iter()
@@ -47,7 +47,7 @@ fn checkpoint(copy: &Copy) -> Checkpoint {
     }
 }
 
-async fn replay_against(copy: &Copy, checkpoint: &Checkpoint) -> Report {
+pub async fn replay_against(copy: &Copy, checkpoint: &Checkpoint) -> Report {
     let options = Options {
         checkpoint: Some(checkpoint.clone()),
         ..Options::default()
@@ -61,6 +61,7 @@ async fn only_the_checkpoint_shows(copy: &Copy, signed: &Checkpoint) -> String {
     copy.replay_with_exit_code(0).await;
     let report = replay_against(copy, signed).await;
     assert_eq!(report.exit_code(), 1, "{report}");
+    assert_eq!(report.matched_checkpoint, None);
     let kinds: Vec<_> = report.differences.iter().map(|it| it.what).collect();
     assert_eq!(kinds, [DifferenceKind::Checkpoint], "{report}");
     report.differences[0].message.clone()
@@ -76,6 +77,11 @@ async fn a_log_matches_its_checkpoint_even_after_it_has_grown() {
     for signed in [signed, checkpoint(&copy)] {
         let report = replay_against(&copy, &signed).await;
         assert_eq!(report.exit_code(), 0, "{report}");
+        assert!(
+            report
+                .to_string()
+                .contains("the log matches the checkpoint of 2030-06-02")
+        );
     }
 }
 

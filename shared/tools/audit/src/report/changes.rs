@@ -4,13 +4,14 @@ use std::collections::BTreeMap;
 
 use contracts::{
     event::Event,
-    events::workspace::RetentionChanged,
+    events::workspace::{ErasureRecorded, RetentionChanged},
     facts::Actor,
     notice::NoticeRule,
     principal::Permissions,
     record::RecordedEvent,
     retention::{RetentionChange, describe_period},
     subject::AggregateId,
+    wording::count,
 };
 use serde_json::json;
 
@@ -221,17 +222,30 @@ fn erasure_change(recorded: &RecordedEvent) -> Option<Change> {
             .reason(Some(&it.reason)),
         Event::ErasureCancelled(it) => request(&it.name, &it.by).reason(it.reason.as_ref()),
         Event::ErasureRecorded(it) => Change::new(recorded.subject.aggregate.workspace(), None)
-            .details(&format!(
-                "basis: {}; erased by: {}; executions: {}; tasks: {}",
-                it.basis.as_str(),
-                it.erased_by,
-                it.executions,
-                it.tasks
-            ))
+            .details(&describe_erasure(it))
             .reason(Some(&it.reason)),
+        Event::ErasureCompleted(it) => {
+            let erasures = count(it.records.len() as u64, "erasure");
+            Change::new(recorded.subject.aggregate.workspace(), None)
+                .details(&format!("deleted the bytes of {erasures}"))
+        }
         Event::RetentionChanged(it) => retention_change(it),
         _ => return None,
     })
+}
+
+fn describe_erasure(record: &ErasureRecorded) -> String {
+    let mut parts = vec![
+        format!("basis: {}", record.basis.as_str()),
+        format!("erased by: {}", record.erased_by),
+        format!("executions: {}", record.executions),
+        format!("tasks: {}", record.tasks),
+    ];
+    if !record.schedules.is_empty() {
+        parts.push(format!("schedules: {}", record.schedules.len()));
+    }
+    parts.extend(record.delete_by.map(|it| format!("delete by: {it}")));
+    parts.join("; ")
 }
 
 fn retention_change(event: &RetentionChanged) -> Change {
