@@ -387,6 +387,9 @@ impl From<ReadError> for Problem {
         if let ReadError::Log(MessageError::Unavailable(cause)) = error {
             return crate::log::load_error(cause.into());
         }
+        if let ReadError::Log(MessageError::Erased) = error {
+            return Self::of(Code::Erased);
+        }
         tracing::error!(reason = format_error_chain(&error), "query failed");
         if let ReadError::Log(changed) = error {
             return Self::new(Code::Internal, changed.to_string());

@@ -6,6 +6,8 @@
 //! * [`rows`]: the row types for events and aggregates
 //! * [`write`]: storing a batch of events and the rows derived from it
 //! * [`read`]: lookups for queries
+//! * `checkpoint`: checkpoints that leave no deleted bytes in the files
+//! * [`search_filters`]: the index of the erasure search
 //! * `trees`: the Merkle tree of each stream
 //! * [`waiting`]: counts of waiting executions, by reason
 
@@ -22,9 +24,13 @@ use sqlx::{
     sqlite::{SqliteConnectOptions, SqliteJournalMode, SqlitePoolOptions, SqliteSynchronous},
 };
 
+use self::checkpoint::Files;
+
+mod checkpoint;
 pub mod messages;
 pub mod read;
 pub mod rows;
+pub mod search_filters;
 mod trees;
 pub mod waiting;
 pub mod write;
@@ -35,18 +41,20 @@ const WRITER_CACHE: &str = "-16384";
 /// The page size for a new file.
 const PAGE_BYTES: u32 = 8192;
 
-/// The write-ahead log size that triggers a checkpoint, in pages (32 MiB). A large value reduces I/O, because a
-/// page that was written many times between checkpoints is copied only once.
-const CHECKPOINT_PAGES: &str = "4096";
-
 /// The version of the projection logic that derives rows from events. Increment it whenever that logic changes.
 /// When a database is opened, rows from a different version are deleted and rebuilt from the log.
-const PROJECTION_VERSION: i64 = 21;
+const PROJECTION_VERSION: i64 = 22;
 
 /// The statements that delete every row whose content depends on [`PROJECTION_VERSION`].
-const CLEAR_STATEMENTS: [&str; 20] = [
+const CLEAR_STATEMENTS: [&str; 27] = [
+    "DELETE FROM projection",
+    "DELETE FROM erasures",
+    "DELETE FROM erasure_queue",
+    "DELETE FROM search_filters",
     "DELETE FROM statistics",
+    "INSERT INTO search_terms (search_terms, rank) VALUES ('secure-delete', 0)",
     "DELETE FROM search_terms",
+    "INSERT INTO search_terms (search_terms) VALUES ('rebuild')",
     "DELETE FROM budgets",
     "DELETE FROM standing_approvals",
     "DELETE FROM events",
@@ -64,7 +72,9 @@ const CLEAR_STATEMENTS: [&str; 20] = [
     "DELETE FROM tasks",
     "DELETE FROM positions",
     "DELETE FROM subtrees",
-    "DELETE FROM projection",
+    // Without this option, the full-text indexes would keep deleted words until their next merge.
+    "INSERT INTO search_terms (search_terms, rank) VALUES ('secure-delete', 1)",
+    "INSERT INTO texts (texts, rank) VALUES ('secure-delete', 1)",
 ];
 
 /// The number of bytes that readers memory-map, which is SQLite's maximum. The page caches of all connections share
@@ -117,6 +127,7 @@ pub struct Database {
 pub struct Writer {
     options: SqliteConnectOptions,
     pub connection: SqliteConnection,
+    files: Files,
 }
 
 impl Writer {
@@ -132,10 +143,12 @@ impl Database {
     /// Opens the database and migrates it to the current schema. A new file is readable only by its owner.
     pub async fn open(url: &str) -> Result<Self, OpenError> {
         let path = path(url).ok_or_else(|| OpenError::Url(url.to_owned()))?;
-        create(&path).map_err(|source| OpenError::Create {
-            path: path.clone(),
-            source,
-        })?;
+        let files = create(&path)
+            .and_then(|()| Files::open(&path))
+            .map_err(|source| OpenError::Create {
+                path: path.clone(),
+                source,
+            })?;
         let options = SqliteConnectOptions::new()
             .filename(&path)
             .create_if_missing(false)
@@ -152,8 +165,15 @@ impl Database {
         let writer_options = options.clone();
         let writer_options = writer_options
             .pragma("cache_size", WRITER_CACHE)
-            .pragma("wal_autocheckpoint", CHECKPOINT_PAGES);
+            .pragma("secure_delete", "ON")
+            .pragma("wal_autocheckpoint", "0")
+            .pragma("journal_size_limit", checkpoint::WAL_BYTES.to_string());
         let mut writer = writer_options.connect().await.map_err(open_error)?;
+        // Overwriting whole tables would be slow, and the file is rewritten after they are emptied.
+        sqlx::query("PRAGMA secure_delete = FAST")
+            .execute(&mut writer)
+            .await
+            .map_err(open_error)?;
         migrations()
             .run(&mut writer)
             .await
@@ -161,7 +181,11 @@ impl Database {
                 path: path.clone(),
                 source,
             })?;
-        clear_if_other_version(&mut writer)
+        clear_if_other_version(&mut writer, files.is_new)
+            .await
+            .map_err(open_error)?;
+        sqlx::query("PRAGMA secure_delete = ON")
+            .execute(&mut writer)
             .await
             .map_err(open_error)?;
         let readers = SqlitePoolOptions::new()
@@ -174,17 +198,19 @@ impl Database {
             )
             .await
             .map_err(open_error)?;
-        let writer = Writer {
+        let mut writer = Writer {
             options: writer_options,
             connection: writer,
+            files,
         };
+        writer.mark_open().await.map_err(open_error)?;
         Ok(Self { writer, readers })
     }
 
     /// Deletes the files, because deleted rows would remain in them.
     pub async fn delete(self) -> anyhow::Result<()> {
         self.readers.close().await;
-        write::close(self.writer.connection).await?;
+        self.writer.connection.close().await?;
         for suffix in ["-wal", "-shm", ""] {
             let mut file = self.writer.options.get_filename().as_os_str().to_owned();
             file.push(suffix);
@@ -255,6 +281,7 @@ fn migrations() -> Migrator {
         "0023_similar_effects",
         "0024_policy_messages",
         "0025_summaries",
+        "0026_erasures",
     ];
     let migrations = (1..).zip(files).map(|(version, (name, sql))| {
         Migration::new(
@@ -269,7 +296,10 @@ fn migrations() -> Migrator {
 }
 
 /// Atomically deletes all rows if they were written by a different projection version.
-async fn clear_if_other_version(writer: &mut SqliteConnection) -> Result<(), sqlx::Error> {
+async fn clear_if_other_version(
+    writer: &mut SqliteConnection,
+    is_new: bool,
+) -> Result<(), sqlx::Error> {
     let mut transaction = writer.begin_with("BEGIN IMMEDIATE").await?;
     let found: Option<i64> = sqlx::query_scalar("SELECT MAX(version) FROM projection")
         .fetch_one(&mut *transaction)
@@ -285,14 +315,14 @@ async fn clear_if_other_version(writer: &mut SqliteConnection) -> Result<(), sql
     for delete in CLEAR_STATEMENTS {
         sqlx::query(delete).execute(&mut *transaction).await?;
     }
-    sqlx::query("INSERT INTO projection (version) VALUES (?)")
-        .bind(PROJECTION_VERSION)
-        .execute(&mut *transaction)
-        .await?;
     transaction.commit().await?;
-    if found.is_some() {
-        // The tables are empty, so shrinking the file is quick.
-        sqlx::query("VACUUM").execute(writer).await?;
+    if !is_new {
+        // This removes the deleted bytes, so a crash must repeat it. The tables are empty, so it is quick.
+        sqlx::query("VACUUM").execute(&mut *writer).await?;
     }
+    sqlx::query("REPLACE INTO projection (version) VALUES (?)")
+        .bind(PROJECTION_VERSION)
+        .execute(writer)
+        .await?;
     Ok(())
 }

@@ -33,7 +33,7 @@ use contracts::{
     registry::Feed,
 };
 use domain::trace::{Payloads, cloud_event_json};
-use journal::{format_error_chain, stored::Entry};
+use journal::{erased::Hidden, format_error_chain, stored::Entry};
 
 use self::{
     slots::FeedSlots,
@@ -68,6 +68,12 @@ pub struct Feeds {
 }
 
 impl Feeds {
+    /// Drops the erased events and reports that clients have yet to receive.
+    pub fn forget(&self, hidden: &Hidden) {
+        self.watches.forget(hidden);
+        self.progress.forget(hidden);
+    }
+
     /// Delivers newly stored events to the subscribed clients.
     pub async fn publish(
         &self,

@@ -184,6 +184,14 @@ pub fn load_error(error: LoadError) -> Problem {
     }
 }
 
+/// Returns `None` for an item of a list that was erased after the list was read.
+pub fn unless_erased<T>(result: Result<T, Problem>) -> Result<Option<T>, Problem> {
+    match result {
+        Err(problem) if problem.code == Code::Erased => Ok(None),
+        result => result.map(Some),
+    }
+}
+
 pub fn unavailable(error: &Unavailable) -> Problem {
     tracing::warn!(reason = format_error_chain(error), "cannot read the log");
     Problem::of(Code::LogUnavailable)

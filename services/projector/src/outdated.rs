@@ -1,16 +1,21 @@
-//! Replaces a read model that a restore or an erasure has outdated.
+//! Replaces a read model that a restore has outdated, or that has missed an erasure.
 //!
 //! Any other difference from the log stops the projector, because the broker may have lost events unnoticed.
 
 use contracts::{
+    canonical::Digest,
     event::Event,
     position::{Position, Positions, StreamId},
-    subject::AggregateId,
 };
 use host::process::Host;
+use journal::{Journal, stored::Entry};
 use sqlx::SqliteConnection;
 
-use crate::database::{Database, write};
+use crate::database::{
+    Database,
+    messages::MessageError,
+    write::{self, Write, WriteError},
+};
 
 /// The maximum number of events in one read.
 const BATCH: usize = 256;
@@ -24,7 +29,7 @@ pub async fn open_current(host: &Host, url: &str) -> anyhow::Result<Database> {
         return Ok(database);
     } else if has_lost_events(host, connection, &reached).await? {
         "a restore"
-    } else if has_erased_content(host, connection, &reached).await? {
+    } else if has_missed_erasure(host.journal.as_ref(), connection, &reached).await? {
         "an erasure"
     } else {
         return Ok(database);
@@ -75,25 +80,54 @@ async fn has_same_event(
     Ok(read.first().is_some_and(|it| it.raw.hash() == hash))
 }
 
-async fn has_erased_content(
-    host: &Host,
+/// Returns whether an erasure is complete that the read model has not applied. Its histories are no longer listed.
+pub async fn has_missed_erasure(
+    log: &dyn Journal,
     connection: &mut SqliteConnection,
     reached: &Positions,
-) -> anyhow::Result<bool> {
+) -> Result<bool, WriteError> {
+    let mut unapplied =
+        unapplied_erasures(log, &mut write::begin(connection).await?, reached).await?;
+    for pending in log.hidden().await.map_err(MessageError::from)?.erasures {
+        unapplied.retain(|it| *it != pending.record);
+    }
+    Ok(!unapplied.is_empty())
+}
+
+/// Returns the hashes of the records after `reached` that erase histories, and that the read model does not account for.
+pub async fn unapplied_erasures(
+    log: &dyn Journal,
+    write: &mut Write<'_>,
+    reached: &Positions,
+) -> Result<Vec<Digest>, WriteError> {
     let mut after = reached.get(StreamId::Catalogue);
+    let mut records = Vec::new();
     loop {
-        let entries = host.journal.read(StreamId::Catalogue, after, BATCH).await?;
+        let entries = log
+            .read(StreamId::Catalogue, after, BATCH)
+            .await
+            .map_err(MessageError::from)?;
         if entries.is_empty() {
-            return Ok(false);
+            return Ok(records);
         }
         for entry in entries {
             after = entry.position.sequence;
-            if let Ok(Event::ErasureRecorded(record)) = entry.recorded.map(|it| it.event)
-                && let Some(Ok(oldest)) = record.oldest.as_deref().map(AggregateId::from_prefix)
-                && write::begin(connection).await?.has_content(&oldest).await?
-            {
-                return Ok(true);
+            if is_unapplied_erasure(write, &entry).await? {
+                records.push(entry.raw.hash());
             }
         }
     }
+}
+
+pub async fn is_unapplied_erasure(
+    write: &mut Write<'_>,
+    entry: &Entry,
+) -> Result<bool, WriteError> {
+    if let Ok(recorded) = &entry.recorded
+        && let Event::ErasureRecorded(record) = &recorded.event
+        && record.tombstones > 0
+    {
+        return Ok(!write.has_erasure(recorded.hash).await?);
+    }
+    Ok(false)
 }

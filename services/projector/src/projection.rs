@@ -4,35 +4,43 @@
 //! and resumes from its position on the next start.
 
 mod batch;
+mod erasures;
 mod incidents;
 mod read_ahead;
+mod same_log;
 
-use std::{sync::Arc, time::Duration};
+use std::{mem, sync::Arc, time::Duration};
 
 use anyhow::Context as _;
 use contracts::position::{Position, Positions};
 use domain::catalogue::Catalogue;
 use host::{health::UnreadyReason, process::Host};
 use journal::{
+    erased::Stub,
     format_error_chain,
     stored::Entry,
-    tail::{Scope, TailError},
+    tail::{Scope, Tail, TailError},
 };
-use sqlx::SqliteConnection;
 use telemetry::logging;
 use tokio::{
-    sync::watch,
+    sync::{mpsc, watch},
     time::{Instant, sleep_until},
 };
 
-use self::read_ahead::{ReadAhead, TransactionSchedule};
+use self::{
+    erasures::Erasures,
+    read_ahead::{ReadAhead, TransactionSchedule},
+    same_log::check_same_log,
+};
 use crate::{
     comparisons,
     database::{
         Writer,
+        messages::MessageError,
         rows::SkillRow,
+        search_filters::{self, NewFilter},
         waiting::count_waiting,
-        write::{self, WriteError},
+        write::{self, Write, WriteError},
     },
     feed::Feeds,
     folds::Folds,
@@ -73,6 +81,9 @@ const RETRY_AFTER: Duration = Duration::from_secs(1);
 /// The interval between counts of waiting executions, while events are arriving.
 const COUNT_EVERY: Duration = Duration::from_secs(2);
 
+/// The number of search filters that can wait to be stored. Each has up to 1 MiB.
+const FILTERS_QUEUED_MAX: usize = 16;
+
 /// The name of the readiness check that fails until the read model has caught up with the log.
 const CATCHING_UP: &str = "catching up";
 
@@ -106,6 +117,8 @@ pub struct Projection {
     read_ahead: ReadAhead,
     model: Model,
     waiters: Arc<Waiters>,
+    filters: mpsc::Receiver<NewFilter>,
+    filter_sender: mpsc::Sender<NewFilter>,
 }
 
 /// The only writer of the read model.
@@ -113,6 +126,7 @@ struct Model {
     host: Arc<Host>,
     writer: Writer,
     folds: Folds,
+    erasures: Erasures,
     reached: Positions,
     /// The ordinal of the last stored event.
     ordinal: i64,
@@ -129,7 +143,14 @@ struct Model {
     counted_at: Instant,
 }
 
-/// The outcome of storing a batch.
+enum BatchOutcome {
+    Stored,
+    /// The batch may contain erased events. Reading continues with this tail.
+    Discarded(Box<dyn Tail>),
+    Stopped,
+}
+
+/// The outcome of work that is retried until it succeeds.
 enum StoreOutcome {
     Stored,
     /// The service is stopping. The batch is read again on the next start.
@@ -149,6 +170,10 @@ impl Projection {
         let reached = write::positions(&mut writer.connection, &streams).await?;
         let ordinal = write::last_ordinal(&mut writer.connection).await;
         let ordinal = ordinal.map_err(WriteError::Sql)?;
+        let mut write = write::begin(&mut writer.connection).await?;
+        store_builtin_skills(&mut write).await?;
+        let erasures = Erasures::resume(host.journal.as_ref(), &mut write, &reached).await?;
+        write.commit().await?;
         let tail = host.journal.tail(&reached, Scope::Everything).await;
         let tail = tail.map_err(|error| match error {
             TailError::BeyondEnd { .. } => StartError::Ahead(error),
@@ -157,7 +182,6 @@ impl Projection {
         for position in reached.iter() {
             check_same_log(&host, &mut writer.connection, position).await?;
         }
-        store_builtin_skills(&mut writer.connection).await?;
         let catching_up = unread_stream_ends(&host, &reached).await?;
         if let Some(end) = &catching_up {
             let unready_reason = UnreadyReason::new("the read model is behind the log");
@@ -171,6 +195,7 @@ impl Projection {
             host,
             writer,
             folds: Folds::default(),
+            erasures,
             reached,
             ordinal,
             catching_up,
@@ -181,10 +206,13 @@ impl Projection {
             count_is_stale: true,
             counted_at: Instant::now(),
         };
+        let (filter_sender, filters) = mpsc::channel(FILTERS_QUEUED_MAX);
         let projection = Self {
             read_ahead: ReadAhead::new(tail),
             model,
             waiters,
+            filters,
+            filter_sender,
         };
         Ok((projection, positions))
     }
@@ -195,10 +223,20 @@ impl Projection {
         self
     }
 
+    /// Reports the catalog sequence through which the read model's files have no erased bytes.
+    pub fn scrubbed(&self) -> watch::Receiver<u64> {
+        self.model.erasures.scrubbed.subscribe()
+    }
+
+    /// Returns the queue through which searches store their filters.
+    pub(crate) fn filter_sender(&self) -> mpsc::Sender<NewFilter> {
+        self.filter_sender.clone()
+    }
+
     /// Runs until shutdown.
     pub async fn run(mut self) -> anyhow::Result<()> {
         let result = self.follow().await;
-        if let Err(error) = write::close(self.model.writer.connection).await {
+        if let Err(error) = self.model.writer.close().await {
             // Nothing is lost: the next start recovers the write-ahead log next to the file.
             tracing::debug!(
                 reason = format_error_chain(&error),
@@ -213,6 +251,8 @@ impl Projection {
             read_ahead,
             model,
             waiters,
+            filters,
+            ..
         } = self;
         let shutdown = model.host.shutdown.clone();
         let feeds = Arc::clone(&model.feeds);
@@ -222,11 +262,15 @@ impl Projection {
             due_if_awaited: now,
         };
         loop {
+            model.scrub().await;
+            model.checkpoint().await;
             let is_watched = || feeds.watches.is_watched();
             tokio::select! {
                 () = read_ahead.until_due(schedule, waiters, is_watched) => {}
                 () = model.host.journal.reconnected(model.epoch) => {}
                 () = sleep_until(model.counted_at + COUNT_EVERY), if model.count_is_stale => {}
+                () = sleep_until(model.erasures.due), if !model.erasures.is_idle() => {}
+                Some(filter) = filters.recv() => model.store_filter(filter).await,
                 () = shutdown.cancelled() => return Ok(()),
             }
             if let StoreOutcome::Stopped = model.confirm().await? {
@@ -241,15 +285,20 @@ impl Projection {
             let mut entries = read_ahead.take(max);
             let newer = entries.iter().position(is_newer);
             let unsupported = newer.map(|index| entries.split_off(index));
-            if !entries.is_empty() {
+            if !entries.is_empty() || model.erasures.must_write() {
                 let started = Instant::now();
                 let count = entries.len();
                 let stored = tokio::select! {
                     stored = model.store(entries) => stored?,
                     end = read_ahead.fill() => match end {},
                 };
-                if let StoreOutcome::Stopped = stored {
-                    return Ok(());
+                match stored {
+                    BatchOutcome::Stored => {}
+                    BatchOutcome::Discarded(tail) => {
+                        *read_ahead = ReadAhead::new(tail);
+                        continue;
+                    }
+                    BatchOutcome::Stopped => return Ok(()),
                 }
                 let interval_max = match count {
                     0..LOAD_THRESHOLD => TRANSACTION_EVERY,
@@ -284,60 +333,30 @@ impl Projection {
 }
 
 impl Model {
-    /// Checks after a reconnection that the log still contains the events that were read. A broker may restart
-    /// without its latest events, or with different ones. New events with the same sequence numbers would then
-    /// never be read.
-    async fn confirm(&mut self) -> anyhow::Result<StoreOutcome> {
-        loop {
-            let epoch = self.host.journal.epoch();
-            if epoch == self.epoch {
-                return Ok(StoreOutcome::Stored);
-            }
-            match self.recheck_same_log().await {
-                Ok(()) => self.epoch = epoch,
-                Err(StartError::Log(error)) => {
-                    let reason = format_error_chain(&error);
-                    tracing::warn!(
-                        reason,
-                        "cannot verify the log after reconnecting, will retry"
-                    );
-                    tokio::select! {
-                        () = tokio::time::sleep(RETRY_AFTER) => {}
-                        () = self.host.shutdown.cancelled() => return Ok(StoreOutcome::Stopped),
-                    }
-                }
-                Err(error) => return Err(error).context("the projection cannot continue"),
-            }
-        }
-    }
-
-    async fn recheck_same_log(&mut self) -> Result<(), StartError> {
-        for position in self.reached.iter() {
-            let Position { stream, sequence } = position;
-            let end = self.host.journal.last_sequence(stream).await?;
-            if end < sequence {
-                let stream = stream.name();
-                return Err(StartError::Ahead(TailError::BeyondEnd {
-                    stream,
-                    after: sequence,
-                    end,
-                }));
-            }
-            check_same_log(&self.host, &mut self.writer.connection, position).await?;
-        }
-        Ok(())
-    }
-
     /// Stores a batch, retrying for as long as necessary, and notifies all waiters.
-    async fn store(&mut self, entries: Vec<Entry>) -> anyhow::Result<StoreOutcome> {
+    async fn store(&mut self, entries: Vec<Entry>) -> anyhow::Result<BatchOutcome> {
         let before = self.reached.clone();
+        let mut is_retry = false;
         let states = loop {
-            let error = match self.store_once(&entries).await {
+            let stored = match self.apply_erasures(is_retry).await {
+                Ok(Some(tail)) => return Ok(BatchOutcome::Discarded(tail)),
+                Ok(None) if entries.is_empty() => {
+                    self.host.health.ready("projection");
+                    return Ok(BatchOutcome::Stored);
+                }
+                Ok(None) => self.store_once(&entries).await,
+                Err(error) => Err(error),
+            };
+            let error = match stored {
                 Ok(Some(states)) => break states,
-                Ok(None) => return Ok(StoreOutcome::Stopped),
+                Ok(None) => return Ok(BatchOutcome::Stopped),
                 Err(error) => error,
             };
             self.folds.clear();
+            let has_failed_before = mem::replace(&mut is_retry, true);
+            if !has_failed_before && matches!(error, WriteError::Log(MessageError::Erased)) {
+                continue;
+            }
             let cause = match error {
                 WriteError::Sql(_) => {
                     "database writes are failing: if the disk is full, free up space, and the projector resumes \
@@ -360,7 +379,7 @@ impl Model {
                 .unready("projection", UnreadyReason::new(cause));
             tokio::select! {
                 () = tokio::time::sleep(RETRY_AFTER) => {}
-                () = self.host.shutdown.cancelled() => return Ok(StoreOutcome::Stopped),
+                () = self.host.shutdown.cancelled() => return Ok(BatchOutcome::Stopped),
             }
             if let Err(error) = self.writer.reopen().await {
                 tracing::warn!(
@@ -368,7 +387,7 @@ impl Model {
                     "failed to reopen the database, will retry"
                 );
             } else if let StoreOutcome::Stopped = self.confirm().await? {
-                return Ok(StoreOutcome::Stopped);
+                return Ok(BatchOutcome::Stopped);
             }
         };
         self.host.health.ready("projection");
@@ -384,18 +403,34 @@ impl Model {
             queue.add_requests(&self.host, &entries);
         }
         self.feeds.publish(entries, states, before).await;
-        Ok(StoreOutcome::Stored)
+        Ok(BatchOutcome::Stored)
     }
-}
 
-impl Model {
+    async fn checkpoint(&mut self) {
+        if let Err(error) = self.writer.checkpoint_if_due().await {
+            let reason = format_error_chain(&error);
+            tracing::warn!(reason, "failed to checkpoint the read model, will retry");
+        }
+    }
+
+    /// After a failure, the next search builds the filter again.
+    async fn store_filter(&mut self, filter: NewFilter) {
+        if let Err(error) = search_filters::store(&mut self.writer.connection, &filter).await {
+            let reason = format_error_chain(&error);
+            tracing::warn!(reason, "failed to store a search filter");
+        }
+    }
+
     /// Updates the metrics and the debug log after a batch was stored.
     fn record_metrics(&mut self, entries: &[Entry]) {
         let now = self.host.now();
         let stored = entries.iter().filter_map(|entry| entry.stored_at);
         let oldest_ms = stored.min().map(|at| now.since_ms(at));
         let metrics = &self.host.metrics.read_model;
-        metrics.record_batch(entries.len(), &self.reached, oldest_ms);
+        let events = entries
+            .iter()
+            .filter(|it| !it.stub().is_some_and(Stub::is_padding));
+        metrics.record_batch(events.count(), &self.reached, oldest_ms);
         self.count_is_stale = true;
         if !tracing::enabled!(tracing::Level::DEBUG) {
             return;
@@ -458,45 +493,13 @@ fn is_newer(entry: &Entry) -> bool {
     }
 }
 
-/// Checks that the log and the read model have the same event at a position. A different log may have other events
-/// with the same sequence numbers.
-async fn check_same_log(
-    host: &Host,
-    writer: &mut SqliteConnection,
-    position: Position,
-) -> Result<(), StartError> {
-    let Some((stored, hash)) = write::event_at(writer, position).await? else {
-        return Ok(());
-    };
-    let Position { stream, sequence } = position;
-    let read = host
-        .journal
-        .read(stream, sequence.saturating_sub(1), 1)
-        .await?;
-    // Skip the check if the event has been archived and purged from the stream.
-    let Some(entry) = read.into_iter().find(|entry| entry.position == position) else {
-        return Ok(());
-    };
-    if entry.raw.hash() == hash {
-        Ok(())
-    } else {
-        Err(StartError::OtherLog {
-            stream: stream.name(),
-            sequence,
-            stored,
-        })
-    }
-}
-
 /// Stores the built-in skills. They have no events, but are listed alongside installed skills.
-async fn store_builtin_skills(writer: &mut SqliteConnection) -> Result<(), WriteError> {
+async fn store_builtin_skills(write: &mut Write<'_>) -> Result<(), WriteError> {
     let global = contracts::ids::WorkspaceId::global();
     let catalogue = Catalogue::empty();
     let rows: Vec<SkillRow> = catalogue
         .skills(&global)
         .map(|skill| SkillRow::builtin(&global, skill))
         .collect();
-    let mut write = write::begin(writer).await?;
-    write.builtin_skills(&rows).await?;
-    write.commit().await
+    write.builtin_skills(&rows).await
 }

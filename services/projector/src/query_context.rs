@@ -7,8 +7,9 @@ use edge::http::admission::Authenticator;
 use host::process::Host;
 
 use crate::{
-    database::read::Reader, feed::Feeds, limiter::QueryLimiter, query::policy::engines::Engines,
-    read_position::ReadPosition, workers::Workers,
+    database::read::Reader, eraser::status::Status, feed::Feeds, limiter::QueryLimiter,
+    query::policy::engines::Engines, read_position::ReadPosition, search_index::SearchIndex,
+    workers::Workers,
 };
 
 /// The state shared by all queries.
@@ -17,10 +18,12 @@ pub struct Api {
     pub authenticator: Arc<Authenticator>,
     pub reader: Reader,
     pub read_position: ReadPosition,
+    pub search_index: SearchIndex,
     pub feeds: Arc<Feeds>,
     pub engines: Engines,
     pub workers: Workers,
     /// The signer of the log's checkpoints, if one is configured.
     pub signer: Option<CheckpointSigner>,
+    pub eraser_status: Arc<Status>,
     pub limiter: QueryLimiter,
 }

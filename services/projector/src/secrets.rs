@@ -112,7 +112,7 @@ pub async fn add_task(
         .await?;
         *secrets = collector.secrets;
     }
-    Ok(())
+    require_unerased(reader, &AggregateId::task(workspace.clone(), task)).await
 }
 
 pub async fn of_task(api: &Api, workspace: &WorkspaceId, task: TaskId) -> Result<Secrets, Problem> {
@@ -138,14 +138,22 @@ pub async fn catch_up(
             .map_err(|_| Problem::of(Code::ExecutionCorrupt))?;
         add_event(host, collector, &event).await?;
     }
+    require_unerased(reader, execution).await
+}
+
+/// An erased history appears to have no secrets, so content that was read just before the erasure would not be masked.
+async fn require_unerased(reader: &Reader, history: &AggregateId) -> Result<(), Problem> {
+    if reader.is_erased(history).await? {
+        return Err(Problem::of(Code::Erased));
+    }
     Ok(())
 }
 
 /// Returns the secrets of an execution and its task, as far as the read model has reached.
 pub async fn of_execution(api: &Api, execution: &AggregateId) -> Result<Secrets, Problem> {
     let mut collector = SecretCollector::default();
-    catch_up(&api.host, &api.reader, execution, &mut collector).await?;
     let task = task_of(api.reader.requester(execution).await?.as_ref());
+    catch_up(&api.host, &api.reader, execution, &mut collector).await?;
     add_task(
         &api.host,
         &api.reader,

@@ -20,6 +20,7 @@ mod projector_it {
     mod crowd;
     mod duplicates;
     mod engines;
+    mod erasing;
     mod evidence;
     mod explanations;
     mod faults;

@@ -49,6 +49,14 @@ pub enum MessageError {
         .0.stream.name()
     )]
     Changed(Position),
+    #[error("an event was erased while it was being read")]
+    Erased,
+}
+
+impl MessageRef {
+    pub fn is_stub(&self) -> bool {
+        self.copy.as_ref().is_some_and(|it| it.stub().is_some())
+    }
 }
 
 impl FromRow<'_, SqliteRow> for MessageRef {
@@ -77,7 +85,8 @@ impl FromRow<'_, SqliteRow> for MessageRef {
     }
 }
 
-/// Returns the messages in the order of their references.
+/// Returns the messages in the order of their references. If the read model has yet to apply an erasure, they
+/// include its stubs.
 pub async fn load(
     log: &dyn Journal,
     references: Vec<MessageRef>,
@@ -93,22 +102,38 @@ pub async fn load(
     for (stream, sequences) in wanted {
         found.insert(stream, log.fetch(stream, sequences).await?);
     }
-    let messages = references.into_iter().map(|it| {
-        let from_log = || {
-            let raw = found
-                .get_mut(&it.position.stream)?
-                .remove(&it.position.sequence)?;
+    let mut messages = Vec::with_capacity(references.len());
+    for MessageRef {
+        position,
+        hash,
+        bytes,
+        copy,
+    } in references
+    {
+        if let Some(copy) = copy {
+            messages.push(copy);
+            continue;
+        }
+        let raw = found
+            .get_mut(&position.stream)
+            .and_then(|it| it.remove(&position.sequence));
+        let raw = raw
+            .filter(|it| it.hash() == hash)
+            .ok_or(MessageError::Changed(position))?;
+        let is_expected = match raw.stub() {
+            Some(_) => log.hidden().await?.tombstone(&raw.subject).is_some(),
             // The size differs if a separately stored payload is lost.
-            (raw.bytes() == it.bytes && raw.hash() == it.hash).then_some(raw)
+            None => raw.bytes() == bytes,
         };
-        it.copy
-            .or_else(from_log)
-            .ok_or(MessageError::Changed(it.position))
-    });
-    messages.collect()
+        if !is_expected {
+            return Err(MessageError::Changed(position));
+        }
+        messages.push(raw);
+    }
+    Ok(messages)
 }
 
-/// Like [`load`], for messages that may not fit in memory together.
+/// Like [`load`], for a history that may not fit in memory. Fails if the history has just been erased.
 pub fn load_gradually(
     log: &dyn Journal,
     references: Vec<MessageRef>,
@@ -126,9 +151,21 @@ pub fn load_gradually(
             batches.push(vec![reference]);
         }
     }
-    let loaded = stream::iter(batches).then(move |it| load(log, it));
+    let loaded = stream::iter(batches).then(move |it| load_unerased(log, it));
     loaded
         .map_ok(|it| stream::iter(it).map(Ok))
         .try_flatten()
         .boxed()
+}
+
+async fn load_unerased(
+    log: &dyn Journal,
+    references: Vec<MessageRef>,
+) -> Result<Vec<Raw>, MessageError> {
+    let known_stubs = references.iter().filter(|it| it.is_stub()).count();
+    let messages = load(log, references).await?;
+    if messages.iter().filter_map(Raw::stub).count() > known_stubs {
+        return Err(MessageError::Erased);
+    }
+    Ok(messages)
 }

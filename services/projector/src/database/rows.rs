@@ -36,7 +36,10 @@ use domain::{
     skill::{self, Skill},
     trace,
 };
-use journal::stored::{Entry, Raw};
+use journal::{
+    erased::Stub,
+    stored::{Entry, Raw},
+};
 use masking::Secrets;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -139,6 +142,27 @@ impl<'e> EventRow<'e> {
                         .join(" "),
                 )
             }),
+        }
+    }
+
+    /// Builds the row of an erased event or of padding. Padding belongs to no workspace, so only Merkle trees include it.
+    pub fn of_stub(entry: &'e Entry, ordinal: i64) -> Self {
+        let row = Self::of(entry, ordinal);
+        if entry.stub().is_some_and(Stub::is_padding) {
+            return Self {
+                subject: None,
+                error: None,
+                ..row
+            };
+        }
+        let summary = entry
+            .stub()
+            .and_then(|it| Some(&it.tombstone.as_ref()?.summary))
+            .filter(|it| it.execution.is_some());
+        Self {
+            time: summary.map(|it| it.updated_at),
+            requester: summary.and_then(|it| Some(it.requester.as_ref()?.as_str().into())),
+            ..row
         }
     }
 

@@ -1,5 +1,6 @@
 //! Writes a batch atomically: its events, the rows derived from them, and the new positions.
 //!
+//! * `erasure`, `word_index`: removing erased histories
 //! * `execution`: the auxiliary tables of an execution
 //! * `incident`: incidents
 //! * `schedule`: schedules
@@ -29,10 +30,12 @@ use super::{
 };
 
 mod budget;
+mod erasure;
 mod execution;
 mod incident;
 mod schedule;
 mod task;
+mod word_index;
 
 /// The allowed row counts of a multi-row statement. There are only a few, so that prepared statements are reused.
 /// Large counts reduce the number of round trips to SQLite's thread.
@@ -174,21 +177,13 @@ pub async fn last_ordinal(connection: &mut SqliteConnection) -> Result<i64, sqlx
     Ok(last.unwrap_or(0))
 }
 
-/// Checkpoints the write-ahead log and closes the connection, leaving a self-contained database file.
-pub async fn close(mut connection: SqliteConnection) -> Result<(), WriteError> {
-    sqlx::query("PRAGMA wal_checkpoint(TRUNCATE)")
-        .execute(&mut connection)
-        .await?;
-    Ok(connection.close().await?)
-}
-
 /// Returns the type and the hash of the event at a position.
 pub async fn event_at(
     connection: &mut SqliteConnection,
     position: Position,
 ) -> Result<Option<(String, Digest)>, WriteError> {
     let found: Option<(String, Vec<u8>)> = sqlx::query_as(
-        "SELECT coalesce(event, subject), hash FROM events WHERE stream = ? AND sequence = ?",
+        "SELECT coalesce(event, subject, 'padding'), hash FROM events WHERE stream = ? AND sequence = ?",
     )
     .bind(position.stream.name())
     .bind(signed(position.sequence))
@@ -213,21 +208,6 @@ impl Write<'_> {
             .bind(aggregate.kind().as_str())
             .bind(aggregate.id());
         Ok(query.fetch_all(&mut *self.transaction).await?)
-    }
-
-    /// Returns whether the aggregate's first event is stored and readable.
-    pub async fn has_content(&mut self, aggregate: &AggregateId) -> Result<bool, WriteError> {
-        let query = sqlx::query_scalar(
-            "SELECT fault IS NULL FROM events INDEXED BY events_of_aggregate \
-             WHERE workspace = ? AND kind = ? AND aggregate = ? ORDER BY ordinal LIMIT 1",
-        )
-        .bind(aggregate.workspace().as_str())
-        .bind(aggregate.kind().as_str())
-        .bind(aggregate.id());
-        Ok(query
-            .fetch_optional(&mut *self.transaction)
-            .await?
-            .unwrap_or(false))
     }
 
     /// Returns the aggregates that have no stored events yet.

@@ -231,6 +231,9 @@ impl Feed {
                         () = shutdown.cancelled() => return None,
                     };
                     if let Err(problem) = read {
+                        if problem.code == Code::Erased {
+                            return None;
+                        }
                         tracing::warn!(code = %problem.code, "failed to read the next page of a feed");
                         return Some(self.close(UNREADABLE));
                     }
@@ -252,20 +255,20 @@ impl Feed {
             if !self.credential.is_valid().await {
                 return None;
             }
-            match received {
-                Ok(item) => {
-                    if self.secrets().is_some()
-                        && secrets::add_event(&self.host, &mut self.collector, &item.recorded)
-                            .await
-                            .is_err()
-                    {
-                        return Some(self.close(UNREADABLE));
-                    }
-                    if let Some(shown) = self.render_new_event(&item) {
-                        return Some(shown);
-                    }
-                }
-                Err(FellBehind) => return Some(self.close(TOO_SLOW)),
+            let Ok(item) = received else {
+                // An erasure also disconnects the queue.
+                let is_erased = self.reader.is_erased(&self.aggregate).await;
+                return (!is_erased.unwrap_or(false)).then(|| self.close(TOO_SLOW));
+            };
+            if self.secrets().is_some()
+                && secrets::add_event(&self.host, &mut self.collector, &item.recorded)
+                    .await
+                    .is_err()
+            {
+                return Some(self.close(UNREADABLE));
+            }
+            if let Some(shown) = self.render_new_event(&item) {
+                return Some(shown);
             }
         }
     }

@@ -12,7 +12,7 @@ use contracts::{
     subject::{AggregateId, PROGRESS_ROOT},
 };
 use host::process::Host;
-use journal::format_error_chain;
+use journal::{erased::Hidden, format_error_chain};
 use tokio::sync::broadcast::{
     self,
     error::{RecvError, TryRecvError},
@@ -79,6 +79,10 @@ impl ProgressReports {
             recent: own.cloned().collect(),
             live: self.live.subscribe(),
         }
+    }
+
+    pub(super) fn forget(&self, hidden: &Hidden) {
+        lock(&self.recent).retain(|it| hidden.tombstone(it.execution.prefix()).is_none());
     }
 
     fn add(&self, report: Arc<Report>) {

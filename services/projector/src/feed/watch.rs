@@ -18,6 +18,7 @@ use contracts::{
     record::RecordedEvent,
     subject::AggregateId,
 };
+use journal::erased::Hidden;
 use tokio::sync::Notify;
 
 use crate::{database::rows::StateAfterEvent, mutex::lock};
@@ -118,6 +119,24 @@ impl Watches {
         self.queued_bytes.fetch_add(bytes, Ordering::Relaxed);
         let all = Arc::clone(&self.queued_bytes);
         SizeReservation { bytes, total: all }
+    }
+
+    /// Removes erased events from the queues. The client of an erased execution is disconnected, because the event that ends
+    /// its feed will never arrive.
+    pub(super) fn forget(&self, hidden: &Hidden) {
+        let is_erased = |history: &AggregateId| hidden.tombstone(history.prefix()).is_some();
+        let open = lock(&self.open);
+        let erased = open.executions.iter().filter(|it| is_erased(it.0));
+        for queue in erased.flat_map(|it| it.1).filter_map(Weak::upgrade) {
+            queue.disconnect();
+        }
+        for queue in open.workspaces.values().flatten().filter_map(Weak::upgrade) {
+            let mut unread = lock(&queue.unread);
+            unread
+                .items
+                .retain(|it| !is_erased(&it.recorded.subject.aggregate));
+            unread.bytes = unread.items.iter().map(|it| it.reservation.bytes).sum();
+        }
     }
 
     pub fn send(&self, item: &Arc<NewEvent>) {

@@ -347,10 +347,10 @@ impl Feed {
         let secrets = if self.payload_access.is_own(requester) {
             None
         } else {
-            let Ok(secrets) = self.secrets.for_event(recorded, state, requester).await else {
-                return Some(self.close(UNREADABLE));
-            };
-            secrets
+            match log::unless_erased(self.secrets.for_event(recorded, state, requester).await) {
+                Ok(secrets) => secrets?,
+                Err(_) => return Some(self.close(UNREADABLE)),
+            }
         };
         Some(message(
             &self.reached,

@@ -44,7 +44,7 @@ use crate::{
     feed::parameters::APPROVAL_EVENTS,
     folds::{Fold, FoldState, Folds, retained_size},
     history::{self, HistoryBreak},
-    secrets,
+    outdated, secrets,
 };
 
 impl Model {
@@ -75,6 +75,7 @@ impl Model {
             log: self.host.journal.as_ref(),
             folds: &mut self.folds,
             catalogue: &catalogue,
+            before: &self.reached,
             new_executions: begun,
             events: Vec::with_capacity(entries.len()),
             executions: Vec::new(),
@@ -94,7 +95,7 @@ impl Model {
                 return Ok(None);
             }
         }
-        let Some(states) = batch.store(&self.host, &self.reached, &reached).await? else {
+        let Some(states) = batch.store(&self.host, &reached).await? else {
             return Ok(None);
         };
         self.reached = reached;
@@ -109,6 +110,8 @@ struct Batch<'w, 'e> {
     log: &'w dyn Journal,
     folds: &'w mut Folds,
     catalogue: &'w Catalogue,
+    /// The positions of the read model without this batch.
+    before: &'w Positions,
     /// Executions that have no stored events before this batch.
     new_executions: BTreeSet<&'e AggregateId>,
     events: Vec<EventRow<'e>>,
@@ -132,19 +135,14 @@ type Violations = BTreeMap<AggregateId, Violation>;
 
 impl<'e> Batch<'_, 'e> {
     async fn apply(&mut self, entry: &'e Entry, ordinal: i64) -> Result<(), WriteError> {
-        let row = EventRow::of(entry, ordinal);
         if self.is_erased(entry).await? {
-            let summary = entry
-                .stub()
-                .and_then(|it| Some(&it.tombstone.as_ref()?.summary))
-                .filter(|it| it.execution.is_some());
-            self.events.push(EventRow {
-                time: summary.map(|it| it.updated_at),
-                requester: summary.and_then(|it| Some(it.requester.as_ref()?.as_str().into())),
-                ..row
-            });
+            self.events.push(EventRow::of_stub(entry, ordinal));
             return Ok(());
         }
+        if outdated::is_unapplied_erasure(&mut self.write, entry).await? {
+            return Err(messages::MessageError::Erased.into());
+        }
+        let row = EventRow::of(entry, ordinal);
         let recorded = match &entry.recorded {
             Ok(recorded) => recorded,
             Err(error) => {
@@ -205,21 +203,25 @@ impl<'e> Batch<'_, 'e> {
         Ok(())
     }
 
-    /// Returns whether the entry is part of an erased history. Fails if the read model has content that was erased.
+    /// Returns whether the entry is padding or part of an erased history. A stub that follows content is invalid, unless an
+    /// erasure has yet to be applied.
     async fn is_erased(&mut self, entry: &Entry) -> Result<bool, WriteError> {
-        if let Some(stub) = entry.stub() {
-            let aggregate = &stub.subject.aggregate;
-            return Ok(
-                !self.indexes.contains_key(aggregate) && !self.write.has_content(aggregate).await?
-            );
-        }
-        if let Ok(Event::ErasureRecorded(record)) = entry.recorded.as_ref().map(|it| &it.event)
-            && let Some(Ok(oldest)) = record.oldest.as_deref().map(AggregateId::from_prefix)
-            && self.write.has_content(&oldest).await?
+        let Some(stub) = entry.stub() else {
+            return Ok(false);
+        };
+        let aggregate = &stub.subject.aggregate;
+        if stub.is_padding()
+            || (!self.indexes.contains_key(aggregate) && !self.write.has_content(aggregate).await?)
         {
-            return Err(WriteError::PredatesErasure);
+            return Ok(true);
         }
-        Ok(false)
+        let unapplied =
+            outdated::unapplied_erasures(self.log, &mut self.write, self.before).await?;
+        if unapplied.is_empty() {
+            Ok(false)
+        } else {
+            Err(messages::MessageError::Erased.into())
+        }
     }
 
     async fn apply_execution_event(
@@ -347,11 +349,10 @@ impl<'e> Batch<'_, 'e> {
     async fn store(
         mut self,
         host: &Host,
-        before: &Positions,
         reached: &Positions,
     ) -> Result<Option<Vec<Option<StateAfterEvent>>>, WriteError> {
         self.write.events(&self.events).await?;
-        self.write.trees(before, reached).await?;
+        self.write.trees(self.before, reached).await?;
         let resumed: BTreeSet<AggregateId> = self
             .reported
             .iter()

@@ -21,6 +21,7 @@ use super::{
 };
 use crate::{
     database::read::approvals::{ApprovalCursor, ApprovalFilter, PendingApproval},
+    log,
     payload_access::{PayloadAccess, Target},
     query_context::Api,
     secrets, summaries,
@@ -56,12 +57,14 @@ pub async fn list(
         .reader
         .approvals(&approval_filter, after.as_ref(), limit)
         .await?;
+    let next_cursor = page
+        .continues_after()
+        .map(|last| list_id.cursor_after(&key(&last.summary)));
     mask_task_secrets(api, principal, &mut page.items).await?;
     let summaries = page.items.iter_mut().map(|it| &mut it.summary);
     let rejections = summaries.flat_map(|it| it.rejections.iter_mut().flatten());
     let rejections = rejections.collect();
     similar::mask_reasons(api, &principal.workspace, rejections).await?;
-    let last = page.continues_after();
     let access = PayloadAccess::of(principal);
     let target = input.execution_id.map_or(Target::Any, Target::Execution);
     // The list must stay available while the broker is not, so the catalog is not confirmed.
@@ -97,7 +100,7 @@ pub async fn list(
         item
     };
     Ok(ListOutput {
-        next_cursor: last.map(|last| list_id.cursor_after(&key(&last.summary))),
+        next_cursor,
         items: page
             .items
             .into_iter()
@@ -187,14 +190,18 @@ fn outline(
 async fn mask_task_secrets(
     api: &Api,
     principal: &Principal,
-    items: &mut [PendingApproval],
+    items: &mut Vec<PendingApproval>,
 ) -> Result<(), Problem> {
     let tasks: BTreeSet<_> = items
         .iter()
         .filter_map(|it| Some(it.task.as_ref()?.overview.task_id))
         .collect();
     for id in tasks {
-        let secrets = secrets::of_task(api, &principal.workspace, id).await?;
+        let secrets = secrets::of_task(api, &principal.workspace, id).await;
+        let Some(secrets) = log::unless_erased(secrets)? else {
+            items.retain(|it| it.task.as_ref().is_none_or(|it| it.overview.task_id != id));
+            continue;
+        };
         // The requests of one execution are usually adjacent.
         let mut derived = None;
         for PendingApproval { summary, task, .. } in &mut *items {

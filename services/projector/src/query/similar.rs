@@ -7,7 +7,7 @@ use contracts::{
     subject::AggregateId, truncate,
 };
 
-use crate::{query_context::Api, secrets};
+use crate::{log, query_context::Api, secrets};
 
 /// A batch repeats a reason for each of its items. The rejected execution has the whole text.
 const REASON_CHARS_MAX: usize = 300;
@@ -27,9 +27,14 @@ pub(super) async fn mask_reasons(
     }
     for (id, rejections) in by_execution {
         let execution = AggregateId::execution(workspace.clone(), id);
-        let secrets = secrets::of_execution(api, &execution).await?;
+        let secrets = log::unless_erased(secrets::of_execution(api, &execution).await)?;
         for SimilarRejection { reason, .. } in rejections {
-            secrets.mask_text(reason);
+            match &secrets {
+                Some(secrets) => {
+                    secrets.mask_text(reason);
+                }
+                None => "(erased)".clone_into(reason),
+            }
             *reason = truncate::with_ellipsis(reason, REASON_CHARS_MAX);
         }
     }

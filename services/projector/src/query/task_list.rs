@@ -13,7 +13,7 @@ use contracts::{
 use super::{Findings, cursor::ListId};
 use crate::{
     database::read::tasks::{ListedTask, TaskFilter},
-    ownership,
+    log, ownership,
     payload_access::{PayloadAccess, Target},
     query_context::Api,
     secrets,
@@ -44,21 +44,21 @@ pub async fn list(
         owner: is_limited.then(|| principal.actor.clone()),
         now: api.host.now(),
     };
-    let mut page = api.reader.tasks(&filter, after, limit).await?;
-    for ListedTask { overview, .. } in &mut page.items {
-        secrets::mask(
-            &secrets::of_task(api, &principal.workspace, overview.task_id).await?,
-            overview,
-        )?;
+    let page = api.reader.tasks(&filter, after, limit).await?;
+    let next_cursor = page
+        .continues_after()
+        .map(|it| list_id.cursor_after(&key(&it.overview)));
+    let mut items = Vec::new();
+    for mut task in page.items {
+        let secrets = secrets::of_task(api, &principal.workspace, task.overview.task_id).await;
+        if let Some(secrets) = log::unless_erased(secrets)? {
+            secrets::mask(&secrets, &mut task.overview)?;
+            items.push(redact(&access, Target::Any, task));
+        }
     }
-    let last = page.continues_after();
     Ok(ListOutput {
-        next_cursor: last.map(|it| list_id.cursor_after(&key(&it.overview))),
-        items: page
-            .items
-            .into_iter()
-            .map(|it| redact(&access, Target::Any, it))
-            .collect(),
+        next_cursor,
+        items,
         total: page.total,
         position: Some(page.position),
     })

@@ -34,6 +34,7 @@ use super::story::{Story, workspace};
 
 pub const READER: &str = "rita";
 pub const AUDITOR: &str = "otto";
+pub const PRIVACY_OFFICER: &str = "privacy";
 pub const NOBODY: &str = "nora";
 pub const STRANGER: &str = "stan";
 
@@ -60,7 +61,12 @@ const READ_ALL: &[&str] = &[
 
 /// The callers: one that can read everything except payloads, one that can also read payloads, one without grants,
 /// one with every grant in another workspace, and several with a few grants.
-const CALLERS: [(&str, &str, &[&str]); 7] = [
+const CALLERS: [(&str, &str, &[&str]); 8] = [
+    (
+        PRIVACY_OFFICER,
+        "acme",
+        &["execution.read", "evidence.read", "erasure.request"],
+    ),
     (VOTER, "acme", &["execution.read", "execution.approve"]),
     (REQUESTER, "acme", &["execution.read", "execution.approve"]),
     (ODD, "acme", &["execution.read", "trace.payloads"]),

@@ -17,7 +17,7 @@ use super::{
 const EXECUTION: &str = "0198f3b1-0000-7000-8000-000000000001";
 
 /// Raises an incident about an aggregate, or resolves all of its incidents with this code.
-async fn store(story: &Story, about: &str, code: &str, is_resolved: bool, at: i64) {
+pub async fn store(story: &Story, about: &str, code: &str, is_resolved: bool, at: i64) {
     let aggregate = AggregateId::incident(story.workspace.clone(), about);
     let history = story.history(&aggregate).await;
     let state = history.iter().fold(Incidents::default(), Incidents::evolve);

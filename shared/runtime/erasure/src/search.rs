@@ -1,13 +1,14 @@
 //! Finds a data subject's values in events and messages.
 
 mod decoding;
+pub mod filter;
+mod texts;
 
 use std::{
     fmt::{self, Display},
     str::FromStr,
 };
 
-use contracts::{canonical::Digest, ids::ExecutionId};
 use journal::{
     inbox::InboxRejection,
     stored::{Entry, Raw},
@@ -16,15 +17,14 @@ use journal::{
 use serde_json::{Value, json};
 use unicode_normalization::UnicodeNormalization as _;
 
-const CHARS_MAX: usize = 256;
-const BYTES_MIN: usize = 4;
-const CONTEXT_BYTES: usize = 16;
+use self::texts::{Scope, TextKind};
 
-/// The fields of events that contain arbitrary JSON from callers and tools.
-const DATA_FIELDS: [&str; 11] = [
-    "data", "draft", "inputs", "item", "items", "metadata", "native", "output", "params",
-    "problem", "with",
-];
+const CHARS_MAX: usize = 256;
+
+/// A shorter value would occur by chance, so it only matches a person's whole name.
+const BYTES_MIN: usize = 4;
+
+const CONTEXT_BYTES: usize = 16;
 
 /// A value to search for, in normalized form.
 #[derive(Debug, Clone)]
@@ -72,8 +72,8 @@ impl FromStr for SearchValue {
 
     fn from_str(text: &str) -> Result<Self, String> {
         let value = normalize(text);
-        if value.len() < BYTES_MIN || value.chars().count() > CHARS_MAX {
-            return Err(format!("specify {BYTES_MIN} to {CHARS_MAX} characters"));
+        if value.is_empty() || value.chars().count() > CHARS_MAX {
+            return Err(format!("specify 1 to {CHARS_MAX} characters"));
         }
         Ok(Self(value))
     }
@@ -122,82 +122,50 @@ impl Search {
                 },
                 ..it.below(&"payload")
             });
-        found.max(self.in_json(
-            &json!({ "headers": rejection.headers, "problem": rejection.problem }),
-            false,
-        ))
+        found.max(
+            self.in_json(&json!({ "headers": rejection.headers, "problem": rejection.problem })),
+        )
     }
 
     fn in_event(&self, entry: &Entry) -> Option<Found> {
         if self.values.is_empty() {
             return None;
         }
-        let Some(payload) = entry
-            .recorded
-            .as_ref()
-            .ok()
-            .and_then(|it| it.event.to_json().ok())
-        else {
-            return self.in_message(&entry.raw);
-        };
-        let headers = entry
-            .raw
-            .headers
-            .iter()
-            .filter(|(name, _)| name == "tracestate");
-        let in_headers = headers.filter_map(|(name, value)| Some(self.in_text(value)?.below(name)));
-        in_headers.max().max(self.in_json(&payload, false))
+        texts::in_event(entry, &mut |kind, text| self.find(kind, text))
     }
 
     pub fn in_message(&self, raw: &Raw) -> Option<Found> {
-        let headers = raw
-            .headers
-            .iter()
-            .filter_map(|(_, value)| self.in_text(value));
-        headers
-            .max()
-            .max(self.in_text(&String::from_utf8_lossy(&raw.payload)))
+        texts::in_message(raw, &mut |kind, text| self.find(kind, text))
     }
 
-    /// Outside [`DATA_FIELDS`], field names and numbers are the control plane's own, and would match only by chance.
-    fn in_json(&self, value: &Value, is_data: bool) -> Option<Found> {
-        match value {
-            Value::Number(number) if is_data => self.in_text(&number.to_string()),
-            Value::Null | Value::Bool(_) | Value::Number(_) => None,
-            Value::String(text) if self.is_other_identifier(text) => None,
-            Value::String(text) => self.in_text(text),
-            Value::Array(items) => items
-                .iter()
-                .enumerate()
-                .filter_map(|(index, it)| Some(self.in_json(it, is_data)?.below(&index)))
-                .max(),
-            Value::Object(fields) => fields
-                .iter()
-                .filter_map(|(name, value)| {
-                    let in_name = is_data.then(|| self.in_text(name)).flatten();
-                    let in_value =
-                        self.in_json(value, is_data || DATA_FIELDS.contains(&name.as_str()));
-                    Some(in_name.max(in_value)?.below(name))
-                })
-                .max(),
+    fn in_json(&self, value: &Value) -> Option<Found> {
+        texts::in_json(value, Scope::Event, &mut |kind, text| self.find(kind, text))
+    }
+
+    /// INVARIANT: [`filter::FilterBuilder`] adds everything that this can match.
+    fn find(&self, kind: TextKind, text: &str) -> Option<Found> {
+        match kind {
+            TextKind::Identifier if !self.has_value(&normalize(text)) => None,
+            TextKind::Identifier | TextKind::Content => self.in_text(text),
+            TextKind::Name => self.in_name(text).max(self.in_text(text)),
         }
     }
 
-    /// Returns whether the text is a UUID or a digest that is not searched for. Parts of it could match by chance.
-    fn is_other_identifier(&self, text: &str) -> bool {
-        (text.parse::<ExecutionId>().is_ok() || text.parse::<Digest>().is_ok())
-            && !self.values.iter().any(|it| it.0.eq_ignore_ascii_case(text))
+    fn has_value(&self, normalized: &str) -> bool {
+        self.values.iter().any(|it| it.0 == normalized)
+    }
+
+    fn in_name(&self, text: &str) -> Option<Found> {
+        names(text).any(|it| self.has_value(&it)).then(|| Found {
+            kind: Match::Whole,
+            location: String::new(),
+            excerpt: normalize(text),
+        })
     }
 
     /// Also searches the text's decoded forms.
     pub fn in_text(&self, text: &str) -> Option<Found> {
-        let decoded = decoding::forms(text);
-        let forms = decoded
-            .iter()
-            .map(String::as_str)
-            .chain([text])
-            .map(normalize);
-        let found = forms
+        let found = forms(text)
             .filter_map(|form| self.values.iter().filter_map(|it| it.find(&form)).max())
             .max()?;
         Some(Found {
@@ -212,7 +180,14 @@ impl Search {
 }
 
 impl SearchValue {
+    const fn is_short(&self) -> bool {
+        self.0.len() < BYTES_MIN
+    }
+
     fn find(&self, text: &str) -> Option<Found> {
+        if self.is_short() {
+            return None;
+        }
         let (leading, trailing) = if self.0.contains('@') {
             ("-'’._+", "-.")
         } else {
@@ -252,6 +227,20 @@ fn is_letter(it: char) -> bool {
     it.is_ascii_digit() || it.is_lowercase()
 }
 
+/// Returns the text and its decoded forms, normalized.
+fn forms(text: &str) -> impl Iterator<Item = String> {
+    let decoded = decoding::forms(text).into_iter();
+    decoded.map(|it| normalize(&it)).chain([normalize(text)])
+}
+
+/// Returns the forms of a person's name, with and without the prefix of an identity provider.
+fn names(text: &str) -> impl Iterator<Item = String> {
+    forms(text).flat_map(|name| {
+        let local = name.split_once(':').map(|it| it.1.to_owned());
+        local.into_iter().chain([name])
+    })
+}
+
 fn normalize(text: &str) -> String {
     let folded = if text.is_ascii() {
         text.to_ascii_lowercase()
@@ -266,7 +255,43 @@ fn normalize(text: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
+    use contracts::canonical::Digest;
+
+    use super::{
+        filter::{FilterBuilder, FilterKey, Probe},
+        *,
+    };
+
+    fn is_candidate(search: &Search, payload: &Value) -> bool {
+        let key = FilterKey::new(Digest::of(b"secret"));
+        let mut builder = FilterBuilder::new(key.clone());
+        texts::in_json(payload, Scope::Event, &mut |kind, text| {
+            builder.add_text(kind, text);
+            None
+        });
+        Probe::new(&key, search).may_match(&builder.finish())
+    }
+
+    #[test]
+    fn a_requester_or_end_user_is_found_whatever_the_form_of_the_name() {
+        let uuid = "0198f3b1-4711-7000-8000-00000000000a";
+        for (value, payload, is_found) in [
+            ("Ann", json!({ "actor": { "id": "ann" } }), true),
+            ("42", json!({ "by": { "via": "sso:42" } }), true),
+            ("42", json!({ "endUser": "42" }), true),
+            (uuid, json!({ "endUser": uuid }), true),
+            ("42", json!({ "endUser": "42 7" }), false),
+            ("ann", json!({ "step": { "id": "ann" } }), false),
+            ("42", json!({ "output": { "by": { "id": "42" } } }), false),
+        ] {
+            let search = Search {
+                values: vec![value.parse().unwrap()],
+                includes_partial: false,
+            };
+            assert_eq!(search.in_json(&payload).is_some(), is_found, "{payload}");
+            assert_eq!(is_candidate(&search, &payload), is_found, "{payload}");
+        }
+    }
 
     #[test]
     fn generated_numbers_and_identifiers_do_not_match() {
@@ -276,10 +301,10 @@ mod tests {
         };
         let mut payload =
             json!({ "durationMs": 4711, "runId": "0198f3b1-4711-7000-8000-000000000000" });
-        assert_eq!(search.in_json(&payload, false), None);
+        assert_eq!(search.in_json(&payload), None);
         payload["output"] = json!([{ "customer": 4711 }]);
         assert_eq!(
-            search.in_json(&payload, false).unwrap().location,
+            search.in_json(&payload).unwrap().location,
             "/output/0/customer"
         );
     }
@@ -325,6 +350,9 @@ mod tests {
             ("ann@example.com", "o'ann@example.com", partial),
             ("Café Nord", "'Café Nord's menu'", whole),
             ("c-1042", "invoice_c-1042.pdf", whole),
+            ("ann+x@example.com", "sso:ann+2Bx@example.com", whole),
+            ("Zoë Nord", "sso:Zo+C3+AB+20Nord", whole),
+            ("ann", "ann", None),
             ("東京", "住所は東京です", whole),
         ] {
             let search = Search {
@@ -334,6 +362,11 @@ mod tests {
             assert_eq!(
                 search.in_text(text).map(|it| it.kind),
                 expected,
+                "{value} in {text}"
+            );
+            assert_eq!(
+                is_candidate(&search, &json!(text)),
+                expected.is_some(),
                 "{value} in {text}"
             );
         }

@@ -28,6 +28,7 @@ use crate::{
     Aggregates, Connection, Messaging, Objects, Streams, Timers, Unavailable,
     append::{AppendError, claim_check_digest, is_identical},
     delivery::{ConsumerSpec, Deliveries},
+    erased::Hidden,
     history::{
         LoadError, PAGE_BYTES, PAGE_EVENTS_MAX, Page, ReadConsistency, check, check_after,
         check_head, decode_entries,
@@ -275,6 +276,10 @@ impl Connection for MemoryJournal {
 
     fn is_connected(&self) -> bool {
         true
+    }
+
+    async fn hidden(&self) -> Result<Hidden, Unavailable> {
+        Ok(self.shared.lock().hidden.clone())
     }
 
     async fn backlog(&self) -> Result<u64, Unavailable> {

@@ -76,7 +76,11 @@ impl Folds {
                     Some(Stored::Corrupt) => return Ok(()),
                     Some(Stored::Valid { version }) => {
                         database.keep_alive().await?;
-                        history::load(journal, &aggregate, *version).await?
+                        let Some(fold) = history::load(journal, &aggregate, *version).await? else {
+                            rows.erased.push(aggregate.clone());
+                            return Ok(());
+                        };
+                        fold
                     }
                 };
                 self.advance(journal, aggregate.clone(), fold, &entries, &mut rows)
@@ -110,8 +114,12 @@ impl Folds {
                 // An execution has no rows until it has a valid first event.
                 None if version == 0 => Fold::empty(),
                 None => {
-                    let last_valid = history::load(journal, &aggregate, version).await?;
-                    rows.add_changes(&before, last_valid.into_corrupt_rows());
+                    match history::load(journal, &aggregate, version).await? {
+                        Some(last_valid) => {
+                            rows.add_changes(&before, last_valid.into_corrupt_rows());
+                        }
+                        None => rows.erased.push(aggregate),
+                    }
                     return Ok(());
                 }
             };

@@ -226,6 +226,9 @@ impl Database {
             upsert(&mut transaction, &rows.approvals).await?;
             upsert(&mut transaction, &rows.votes).await?;
             upsert(&mut transaction, &rows.budgets).await?;
+            for execution in &rows.erased {
+                delete_execution(&mut transaction, execution).await?;
+            }
             upsert(&mut transaction, &reached).await?;
             Ok(transaction.commit().await?)
         })
@@ -238,6 +241,25 @@ impl Database {
         self.used_at = Instant::now();
         Ok(())
     }
+}
+
+async fn delete_execution(
+    connection: &mut PgConnection,
+    execution: &AggregateId,
+) -> Result<(), Error> {
+    for statement in [
+        "DELETE FROM control_plane.executions WHERE execution_id = $1::uuid AND workspace = $2",
+        "DELETE FROM control_plane.steps WHERE execution_id = $1::uuid AND workspace = $2",
+        "DELETE FROM control_plane.approvals WHERE execution_id = $1::uuid AND workspace = $2",
+        "DELETE FROM control_plane.votes WHERE execution_id = $1::uuid AND workspace = $2",
+    ] {
+        sqlx::query(statement)
+            .bind(execution.id())
+            .bind(execution.workspace().as_str())
+            .execute(&mut *connection)
+            .await?;
+    }
+    Ok(())
 }
 
 /// Returns whether a pooler shares the connection's session with other clients, who would inherit its settings and its

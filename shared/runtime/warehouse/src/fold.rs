@@ -67,7 +67,7 @@ impl Fold {
             steps: steps.map(|step| StepRow::of(state, step)).collect(),
             approvals: self.approvals.requests().cloned().collect(),
             votes: self.approvals.votes().cloned().collect(),
-            budgets: Vec::new(),
+            ..Rows::default()
         }
     }
 

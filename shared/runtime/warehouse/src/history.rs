@@ -15,25 +15,23 @@ use crate::{error::Error, fold::Fold};
 /// The maximum wait for the next event of a history that is known to contain it.
 const EVENT_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Folds the events up to `version`, which were valid when they were first applied.
+/// Folds the events up to `version`, which were valid when they were first applied. Returns `None` if the history was erased.
 pub async fn load(
     journal: &dyn Journal,
     aggregate: &AggregateId,
     version: u64,
-) -> Result<Fold, Error> {
+) -> Result<Option<Fold>, Error> {
     let fold = match load_pages(journal, aggregate, version).await {
         Ok(Some(fold)) => Some(fold),
         Err(LoadError::Unavailable(error)) => return Err(error.into()),
+        Err(LoadError::Erased(_)) => return Ok(None),
         // The journal rejects a whole page if any of its events is invalid, even one after `version`.
         Ok(None)
-        | Err(
-            LoadError::Corrupt { .. }
-            | LoadError::Unreadable { .. }
-            | LoadError::Erased(_)
-            | LoadError::Newer { .. },
-        ) => load_events(journal, aggregate, version).await?,
+        | Err(LoadError::Corrupt { .. } | LoadError::Unreadable { .. } | LoadError::Newer { .. }) => {
+            load_events(journal, aggregate, version).await?
+        }
     };
-    fold.ok_or_else(|| Error::History {
+    fold.map(Some).ok_or_else(|| Error::History {
         aggregate: aggregate.clone(),
         version,
     })

@@ -255,7 +255,7 @@ impl Row for PositionRow {
     const KEY: &'static str = "stream";
 }
 
-/// Rows to insert or replace. Rows are never deleted, because an execution has only one plan.
+/// Rows to insert or replace. No event removes a row, because an execution has only one plan.
 #[derive(Debug, Default)]
 pub(crate) struct Rows {
     pub executions: Vec<ExecutionRow>,
@@ -263,6 +263,8 @@ pub(crate) struct Rows {
     pub approvals: Vec<ApprovalRow>,
     pub votes: Vec<VoteRow>,
     pub budgets: Vec<BudgetRow>,
+    /// The executions that were erased before all their events were read. Their rows could never be completed, and are deleted.
+    pub erased: Vec<AggregateId>,
 }
 
 impl Rows {

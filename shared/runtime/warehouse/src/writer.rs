@@ -162,7 +162,12 @@ fn last_positions(entries: &[Entry]) -> Vec<PositionRow> {
         stream: entry.position.stream.name(),
         sequence: entry.position.sequence,
         event_hash: Some(entry.raw.hash().to_string()),
-        event_time: entry.recorded.as_ref().ok().map(RecordedEvent::time),
+        event_time: entry
+            .recorded
+            .as_ref()
+            .ok()
+            .map(RecordedEvent::time)
+            .or(entry.stored_at),
     };
     last.into_values().map(row).collect()
 }

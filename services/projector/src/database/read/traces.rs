@@ -93,6 +93,24 @@ impl Reader {
         Ok(query.fetch_one(&self.pool).await?)
     }
 
+    /// Returns whether a history is erased, or queued for erasure.
+    pub async fn is_erased(&self, history: &AggregateId) -> Result<bool, ReadError> {
+        let first = sqlx::query(concat!(
+            "SELECT EXISTS (SELECT 1 FROM erasure_queue WHERE prefix = ?) AS is_queued, ",
+            messages::columns!(),
+            " FROM events INDEXED BY events_of_aggregate \
+             WHERE workspace = ? AND kind = ? AND aggregate = ? ORDER BY ordinal LIMIT 1"
+        ))
+        .bind(history.prefix())
+        .bind(history.workspace().as_str())
+        .bind(history.kind().as_str())
+        .bind(history.id());
+        let Some(first) = first.fetch_optional(&self.pool).await? else {
+            return Ok(false);
+        };
+        Ok(first.try_get("is_queued")? || MessageRef::from_row(&first)?.is_stub())
+    }
+
     pub async fn executions_of_task(
         &self,
         workspace: &WorkspaceId,

@@ -12,14 +12,20 @@ use contracts::{
     erasure::Target,
     ids::WorkspaceId,
     operations::erasure::VALUES_MAX,
+    position::Position,
     problem::Problem,
     subject::{AggregateId, Subject},
 };
 use domain::erasure::opened_task;
 use erasure::search::{Found, Search};
-use journal::{Journal, Unavailable, history::LoadError, stored::Entry};
+use journal::{Journal, history::LoadError, stored::Entry};
 
-use crate::{limiter::QueryPermit, log, query_context::Api};
+use crate::{
+    limiter::QueryPermit,
+    log,
+    query_context::Api,
+    search_index::{FilterDraft, Unsearched},
+};
 
 const MESSAGES_PER_READ: usize = 128;
 
@@ -35,10 +41,20 @@ pub(super) enum Place {
     Permanent(AggregateId),
 }
 
+#[derive(Default)]
 pub(super) struct Page {
     pub matches: BTreeMap<Place, Found>,
     pub matched_values: BTreeSet<u32>,
     pub next_cursor: Option<String>,
+}
+
+struct PageBuilder<'a> {
+    api: &'a Api,
+    workspace: &'a WorkspaceId,
+    search: Arc<Search>,
+    page: Page,
+    reads: usize,
+    bytes: usize,
 }
 
 pub(super) async fn page(
@@ -48,9 +64,15 @@ pub(super) async fn page(
     cursor: Option<&str>,
     mut permit: QueryPermit,
 ) -> Result<(Page, QueryPermit), Problem> {
-    let journal = api.host.journal.as_ref();
-    let search = Arc::new(parse_values(values)?);
-    let streams = journal.streams();
+    let mut builder = PageBuilder {
+        api,
+        workspace,
+        search: Arc::new(parse_values(values)?),
+        page: Page::default(),
+        reads: 0,
+        bytes: 0,
+    };
+    let streams = api.host.journal.streams();
     let position = cursor
         .map_or(Some((0, 0)), parse_cursor)
         .filter(|it| it.0 <= streams.len());
@@ -61,64 +83,97 @@ pub(super) async fn page(
             "use the `nextCursor` of the previous page".to_owned(),
         )
     })?;
-    let unavailable = |error: Unavailable| log::load_error(error.into());
-    let mut matches = BTreeMap::new();
-    let mut matched_values = BTreeSet::new();
-    let mut bytes = 0;
-    for _ in 0..READS_MAX {
-        let last = if let Some(stream) = streams.get(index) {
-            let entries = journal
-                .read(*stream, after, MESSAGES_PER_READ)
-                .await
-                .map_err(unavailable)?;
-            let last = entries.last().map(|it| it.position.sequence);
-            bytes += entries.iter().map(|it| it.raw.payload.len()).sum::<usize>();
-            let search = Arc::clone(&search);
-            let workspace = workspace.clone();
-            let (histories, values);
-            ((histories, values), permit) = permit
-                .run_blocking_and_keep(move || in_entries(&search, &workspace, &entries))
-                .await?;
-            matched_values.extend(values);
-            for (history, found) in histories {
-                keep_best(
-                    &mut matches,
-                    place(journal, history).await.map_err(log::load_error)?,
-                    found,
-                );
-            }
-            last
+    while index <= streams.len() && builder.reads < READS_MAX && !builder.is_full() {
+        builder.reads += 1;
+        let last;
+        if let Some(&stream) = streams.get(index) {
+            let from = Position {
+                stream,
+                sequence: after,
+            };
+            (last, permit) = builder.add_range(from, permit).await?;
         } else {
-            let rejections = journal
-                .rejections(workspace, after, MESSAGES_PER_READ)
-                .await
-                .map_err(unavailable)?;
-            bytes += rejections
-                .iter()
-                .map(|it| it.1.payload.len())
-                .sum::<usize>();
-            for (sequence, rejection) in &rejections {
-                if let Some(found) = search.in_rejection(rejection) {
-                    matches.insert(Place::Target(Target::Message(*sequence)), found);
-                    matched_values.extend(search.matching_values(|it| it.in_rejection(rejection)));
-                }
-            }
-            rejections.last().map(|it| it.0)
-        };
-        (index, after) = last.map_or((index + 1, 0), |it| (index, it));
-        if index > streams.len() || matches.len() >= MATCHES_MAX || bytes >= BYTES_MAX {
-            break;
+            last = builder.add_rejections(after).await?;
         }
+        (index, after) = last.map_or((index + 1, 0), |it| (index, it));
     }
-    let next_cursor = (index <= streams.len()).then(|| format!("{index}-{after}"));
-    Ok((
-        Page {
-            matches,
-            matched_values,
-            next_cursor,
-        },
-        permit,
-    ))
+    builder.page.next_cursor = (index <= streams.len()).then(|| format!("{index}-{after}"));
+    Ok((builder.page, permit))
+}
+
+impl PageBuilder<'_> {
+    fn is_full(&self) -> bool {
+        self.page.matches.len() >= MATCHES_MAX || self.bytes >= BYTES_MAX
+    }
+
+    /// Searches the next range that can match. Returns the last sequence covered, or `None` at the end of the stream.
+    async fn add_range(
+        &mut self,
+        from: Position,
+        mut permit: QueryPermit,
+    ) -> Result<(Option<u64>, QueryPermit), Problem> {
+        let journal = self.api.host.journal.as_ref();
+        let index = &self.api.search_index;
+        let Unsearched {
+            mut range,
+            mut draft,
+        } = index.next_range(self.workspace, &self.search, from).await?;
+        let mut reached = range.after;
+        while reached < range.last
+            && !self.is_full()
+            && !draft.as_ref().is_some_and(FilterDraft::is_full)
+        {
+            let entries = journal.read(range.stream, reached, MESSAGES_PER_READ).await;
+            let mut entries = entries.map_err(|it| log::unavailable(&it))?;
+            let Some(last) = entries.last() else {
+                // The last range is still growing, so it gets no filter.
+                return Ok((None, permit));
+            };
+            reached = last.position.sequence.min(range.last);
+            entries.retain(|it| it.position.sequence <= reached);
+            self.reads += 1;
+            self.bytes += entries.iter().map(|it| it.raw.payload.len()).sum::<usize>();
+            let search = Arc::clone(&self.search);
+            let workspace = self.workspace.clone();
+            let searching = move || {
+                let found = in_entries(&search, &workspace, &entries, draft.as_mut());
+                (found, draft)
+            };
+            let found;
+            ((found, draft), permit) = permit.run_blocking_and_keep(searching).await?;
+            let (histories, values) = found;
+            self.page.matched_values.extend(values);
+            for (history, found) in histories {
+                let place = place(journal, history).await.map_err(log::load_error)?;
+                keep_best(&mut self.page.matches, place, found);
+            }
+        }
+        if let Some(draft) = draft {
+            range.last = reached;
+            index.keep(self.workspace, range, draft);
+        }
+        Ok((Some(reached), permit))
+    }
+
+    /// Returns the sequence of the last message, or `None` if none follows `after`.
+    async fn add_rejections(&mut self, after: u64) -> Result<Option<u64>, Problem> {
+        let journal = &self.api.host.journal;
+        let rejections = journal
+            .rejections(self.workspace, after, MESSAGES_PER_READ)
+            .await;
+        let rejections = rejections.map_err(|it| log::unavailable(&it))?;
+        for (sequence, rejection) in &rejections {
+            self.bytes += rejection.payload.len();
+            if let Some(found) = self.search.in_rejection(rejection) {
+                let values = self.search.matching_values(|it| it.in_rejection(rejection));
+                self.page.matched_values.extend(values);
+                self.page
+                    .matches
+                    .insert(Place::Target(Target::Message(*sequence)), found);
+            }
+        }
+        Ok(rejections.last().map(|it| it.0))
+    }
 }
 
 fn parse_values(values: &[String]) -> Result<Search, Problem> {
@@ -155,14 +210,21 @@ fn in_entries(
     search: &Search,
     workspace: &WorkspaceId,
     entries: &[Entry],
+    mut draft: Option<&mut FilterDraft>,
 ) -> (BTreeMap<AggregateId, Found>, BTreeSet<u32>) {
     let mut histories = BTreeMap::new();
     let mut values = BTreeSet::new();
     for entry in entries.iter().filter(|it| it.stub().is_none()) {
-        if let Ok(Subject { aggregate, .. }) = entry.raw.subject.parse()
-            && aggregate.workspace() == workspace
-            && let Some(found) = search.in_entry(entry)
-        {
+        let Ok(Subject { aggregate, .. }) = entry.raw.subject.parse() else {
+            continue;
+        };
+        if aggregate.workspace() != workspace {
+            continue;
+        }
+        if let Some(draft) = &mut draft {
+            draft.add(entry);
+        }
+        if let Some(found) = search.in_entry(entry) {
             keep_best(&mut histories, aggregate, found);
             values.extend(search.matching_values(|it| it.in_entry(entry)));
         }

@@ -145,21 +145,33 @@ pub async fn simulate(
         };
         Page::evaluate(&candidate, &executions, more)
     };
-    let mut page = permit.run_blocking(evaluate_page).await?;
-    for change in &mut page.changed {
-        describe_change(api, principal, change).await?;
-    }
+    let page = permit.run_blocking(evaluate_page).await?;
     Ok(SimulateOutput {
         hash,
         judged: page.evaluated,
         provisional: page.provisional,
-        changed: page.changed,
+        changed: describe_changes(api, principal, page.changed).await?,
         not_judged: page.not_evaluated,
         next_cursor: page
             .next_after
             .map(|cursor| list_id.cursor_after(&execution::key_of(cursor))),
         position: Some(found.position),
     })
+}
+
+/// Omits the executions that were erased after they were evaluated.
+async fn describe_changes(
+    api: &Api,
+    principal: &Principal,
+    changes: Vec<ChangedVerdict>,
+) -> Result<Vec<ChangedVerdict>, Problem> {
+    let mut described = Vec::new();
+    for mut change in changes {
+        if log::unless_erased(describe_change(api, principal, &mut change).await)?.is_some() {
+            described.push(change);
+        }
+    }
+    Ok(described)
 }
 
 /// Masks the secrets in a change, and adds the summary of each call.

@@ -188,11 +188,10 @@ impl TaskReader<'_> {
             .journal
             .load(&aggregate, ReadConsistency::Confirmed)
             .await;
-        let events: Vec<RecordedEvent> = history
-            .map_err(log::load_error)?
-            .into_iter()
-            .map(|(_, it)| it)
-            .collect();
+        let Some(history) = log::unless_erased(history.map_err(log::load_error))? else {
+            return Ok(Some(FactsByVerdict::default()));
+        };
+        let events: Vec<RecordedEvent> = history.into_iter().map(|(_, it)| it).collect();
         let mut executions = members.executions.clone();
         for recorded in &events {
             if let Event::TaskCallRecorded(it) = &recorded.event

@@ -5,6 +5,7 @@ use base64::{
     alphabet::STANDARD,
     engine::{GeneralPurpose, general_purpose::NO_PAD},
 };
+use contracts::ids::PrincipalId;
 use percent_encoding::percent_decode_str;
 
 /// Shorter sequences of base64 characters are usually words.
@@ -16,7 +17,7 @@ const EMBEDDED_TEXT_BYTES_MIN: usize = 16;
 const BASE64: GeneralPurpose =
     GeneralPurpose::new(&STANDARD, NO_PAD.with_decode_allow_trailing_bits(true));
 
-/// Decodes the text as embedded JSON, as a URL, as form data and as base64.
+/// Decodes the text as embedded JSON, as a URL, as form data, as a principal's ID and as base64.
 pub(super) fn forms(text: &str) -> Vec<String> {
     let decode = |text: &str| percent_decode_str(text).decode_utf8_lossy().into_owned();
     let unescaped = text.contains('\\').then(|| unescape(text));
@@ -25,6 +26,10 @@ pub(super) fn forms(text: &str) -> Vec<String> {
     forms.extend(unescaped);
     forms.extend(text.contains('%').then(|| decode(text)));
     forms.extend(text.contains('+').then(|| decode(&text.replace('+', " "))));
+    // The ID of a person from an identity provider escapes a byte as `+` and two hexadecimal digits.
+    if text.contains('+') && text.parse::<PrincipalId>().is_ok() {
+        forms.push(decode(&text.replace('+', "%")));
+    }
     forms
 }
 

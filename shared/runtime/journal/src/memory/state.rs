@@ -22,6 +22,7 @@ use tokio::sync::mpsc;
 
 use crate::{
     delivery::{ConsumerSpec, Message, Purpose},
+    erased::Hidden,
     history::ReadConsistency,
     layout::StreamCount,
     request::Incoming,
@@ -50,6 +51,7 @@ pub(super) struct State {
     /// The last purged sequence of each stream.
     purged: BTreeMap<StreamId, u64>,
     pub objects: BTreeMap<Digest, Bytes>,
+    pub hidden: Hidden,
 
     /// Scheduled timers, keyed by `Timer::slot`. A new timer with the same key replaces the old one.
     armed: BTreeMap<String, ScheduledTimer>,
@@ -157,6 +159,7 @@ impl State {
             archived: BTreeMap::new(),
             purged: BTreeMap::new(),
             objects: BTreeMap::new(),
+            hidden: Hidden::default(),
             armed: BTreeMap::new(),
             fired: BTreeMap::new(),
             timers_fired: 0,

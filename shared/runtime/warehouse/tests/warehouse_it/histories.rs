@@ -1,13 +1,17 @@
 //! The tables depend only on the log, not on batches, restarts or the cache of folds.
 
+use std::collections::BTreeSet;
+
 use contracts::{
+    canonical::Digest,
     envelope::Envelope,
+    erasure::Tombstone,
     event::EventName,
     position::StreamId,
     record::{Cause, seal},
     subject::AggregateId,
 };
-use journal::{memory::MemoryJournal, stored::Raw};
+use journal::{Streams as _, erased::Redaction, memory::MemoryJournal, stored::Raw};
 use proptest::{
     strategy::{Strategy as _, ValueTree as _},
     test_runner::TestRunner,
@@ -97,6 +101,50 @@ async fn random_histories_match_the_api_and_a_rebuild_and_fill_the_dashboard() {
         assert_eq!(client.run(&query).await, [expected], "{id}");
     }
     assert_every_query_returns_data(&client).await;
+
+    // One of these folds is cached. Both executions are erased before their last events are read.
+    let world = given_blocked(assist())
+        .after_approval("a", "ann")
+        .after_success("a");
+    let unread = [history(&world, 100), history(&world, 101)];
+    for events in &unread {
+        replica.stop().await;
+        replica = Replica::start(&log, &url);
+        append(&log, &events[..events.len() - 1]).await;
+        client.caught_up(&log).await;
+    }
+    for events in &unread {
+        finish_and_erase(&log, events);
+    }
+    client.caught_up(&log).await;
+    for table in ["executions", "steps", "approvals", "votes"] {
+        let query = format!(
+            "SELECT count(*) FROM {table} WHERE execution_id >= '{}'",
+            execution_id(100)
+        );
+        assert_eq!(client.run(&query).await, ["0"], "{table}");
+    }
+}
+
+fn finish_and_erase(log: &MemoryJournal, events: &[Envelope]) {
+    let last = events.last().unwrap();
+    let execution = &last.subject.aggregate;
+    log.store_raw(log.stream_count().stream_of(execution), Raw::from(last));
+    let recorded: Vec<_> = events.iter().map(decode).collect();
+    let erasable = domain::erasure::assess(&recorded, false, kit::at(0)).unwrap();
+    let tombstone = Tombstone {
+        record: Digest::of(b"record"),
+        history: erasable.history,
+        summary: erasable.summary,
+    };
+    let note = format!("signer\n{}", tombstone.to_note_body().unwrap());
+    log.erase(&Redaction {
+        tombstones: [(execution.prefix().to_owned(), note.into())].into(),
+        objects: BTreeSet::new(),
+        rejected_messages: BTreeSet::new(),
+        records: Vec::new(),
+        at: kit::at(0),
+    });
 }
 
 /// Returns messages that cannot follow `valid`, by kind. `next` is the event that could.

@@ -1,11 +1,16 @@
 //! Applies an erasure to the in-memory log.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, sync::Arc};
 
 use contracts::{event::Service, position::StreamId};
 
 use super::StreamMessage;
-use crate::{erased::Redaction, memory::MemoryJournal, timer::Timer};
+use crate::{
+    erased::{PendingErasure, Redaction},
+    memory::MemoryJournal,
+    stored::Raw,
+    timer::Timer,
+};
 
 impl MemoryJournal {
     /// Makes the changes that copying a broker's store with this redaction makes. No process may be running.
@@ -28,6 +33,26 @@ impl MemoryJournal {
         for record in &redaction.records {
             state.store(StreamId::Catalogue, record.clone());
         }
+    }
+
+    /// Commits an online erasure: appends its record, and replaces its events with stubs. Processes may be running.
+    pub fn hide(&self, erasure: PendingErasure, record: Raw) {
+        let mut guard = self.shared.lock();
+        let state = &mut *guard;
+        state.hidden.erasures.push(Arc::new(erasure));
+        for message in state.streams.values_mut().flatten() {
+            if let Some(tombstone) = state.hidden.tombstone(&message.raw.subject) {
+                *message = StreamMessage::new(message.at, message.raw.erased(tombstone));
+            }
+        }
+        state.store(StreamId::Catalogue, record);
+        drop(guard);
+        self.shared.changed();
+    }
+
+    /// Finishes the online erasures, so that they are no longer listed as hidden.
+    pub fn sweep(&self) {
+        self.shared.lock().hidden.erasures.clear();
     }
 
     /// Returns the first sequence in each stream that the service has yet to acknowledge.
