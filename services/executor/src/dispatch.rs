@@ -157,9 +157,13 @@ impl Call {
 
     async fn outcome(&self) -> Outcome {
         if self.started.may_have_run {
-            let message =
-                "the call was not sent, because it may have run between a backup and its restore";
-            return failed(StepError::Restored, message);
+            let message = format!(
+                "the call was not sent, because it may have run between a backup and its restore: an operator must check \
+                 the tool's records, and run `controlplane execution resolve {} {} --reason TEXT` with `--done` or \
+                 `--not-done`",
+                self.started.execution_id, self.started.step_id
+            );
+            return failed(StepError::Restored, &message);
         }
         let Some(skill) = self.catalogue.skill(&self.workspace, &self.step.uses) else {
             // Unreachable in practice: the step was started only because the catalog contained its skill.

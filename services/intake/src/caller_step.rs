@@ -105,12 +105,18 @@ impl Authorization<'_> {
         let wait_until = call.received + self.request.wait;
         let work_until = wait_until.max(call.received + call.intake.outcome_timeout);
         let mut has_waited = false;
+        let mut has_awaited_backup = false;
         let mut reader = Reader::default();
         loop {
             let progress = self.progress(&self.history);
             let (waits, until) = match progress {
                 CallProgress::Started(_) if self.needs_another_confirmation()? => {
                     return self.decline().await;
+                }
+                CallProgress::Started(due) if self.request.claims && !has_awaited_backup => {
+                    has_awaited_backup = true;
+                    self.await_backup(due).await?;
+                    continue;
                 }
                 CallProgress::Started(due) if self.request.claims && !self.is_held().await? => {
                     return self.allow(due).map(Some);
@@ -194,6 +200,19 @@ impl Authorization<'_> {
             .await?;
         self.history = committed.history;
         self.has_claimed = true;
+        Ok(())
+    }
+
+    /// Waits until the backup has the start of a call that is unsafe to repeat, and then reads any cancellation.
+    async fn await_backup(&mut self, due: Timestamp) -> Result<(), Problem> {
+        let state = self.state()?;
+        if let Some(run) = state.run()
+            && let Some((step, _)) = intake::caller_step(state)
+            && run.repeat_needs_confirmation(step, state.rules)
+            && self.call.intake.host.await_backup(&step.id, due).await
+        {
+            self.history = commit_on_existing(self.call, self.id, |_, _| Ok(Vec::new())).await?;
+        }
         Ok(())
     }
 

@@ -1,15 +1,23 @@
-//! `backup`: writes the broker's streams to a directory.
+//! `backup`: writes the broker's streams to a directory. `backup status` checks the continuous backup.
 
 use std::path::PathBuf;
 
 use client::failure::Failure;
-use ops::{backup::Backup, broker::BrokerArgs, users::BACKUP};
+use ops::{
+    backup::Backup,
+    broker::BrokerArgs,
+    doctor::{self, finding::State, setup::Setup},
+    users::BACKUP,
+};
 use serde_json::json;
-use terminal::{screen::count, session::GlobalArgs};
+use terminal::{
+    screen::{count, sanitize_text},
+    session::GlobalArgs,
+};
 
 #[derive(Debug, clap::Args)]
 pub struct Args {
-    /// Directory to write the backup to; must be new or empty
+    /// New or empty directory, or `status` to check the continuous backup
     #[arg(value_name = "DIR")]
     directory: PathBuf,
     #[command(flatten)]
@@ -17,6 +25,9 @@ pub struct Args {
 }
 
 pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
+    if args.directory.as_os_str() == "status" {
+        return Box::pin(status(args.broker, global)).await;
+    }
     let screen = global.screen();
     let context = match global.context() {
         Ok(context) => Some(context),
@@ -37,11 +48,40 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
     screen.print_result(&report, || {
         format!(
             "backed up {} ({} MiB) to {}, including everything stored before {taken_at}\npasswords, keys and \
-             configuration files are not included: back them up separately\nthe backup is not encrypted",
+             configuration files are not included: back them up separately\nthe backup is not encrypted, and later erasures do not cover it",
             count(backup.files.len() as u64, "stream"),
             size.div_ceil(1 << 20),
             directory.display()
         )
     });
+    Ok(())
+}
+
+async fn status(broker: BrokerArgs, global: &GlobalArgs) -> Result<(), Failure> {
+    let local_context_file = (!global.is_logged_in()).then(|| global.context_file());
+    let setup = Setup::resolve(
+        broker.into(),
+        global.context(),
+        local_context_file.as_deref(),
+    )?;
+    let broker = doctor::broker::inspect(&setup).await?;
+    let findings = Box::pin(doctor::backup::check(&setup, &broker)).await?;
+    let Some(backup) = findings.first() else {
+        return Err(Failure::unreachable(
+            "cannot read the log",
+            "run this on the control plane's host, or pass `--nats-url` and `--nats-passwords`; see `controlplane doctor`",
+        ));
+    };
+    global
+        .screen()
+        .print_result(&json!({ "findings": findings }), || {
+            let lines = findings.iter().map(|it| sanitize_text(&it.to_string()));
+            lines.collect::<Vec<_>>().join("\n")
+        });
+    if backup.state != State::Well {
+        return Err(Failure::Unsuccessful(
+            "no current backup was verified".to_owned(),
+        ));
+    }
     Ok(())
 }

@@ -91,6 +91,9 @@ pub struct Args {
     /// Leave the original running
     #[arg(long, conflicts_with_all = ["unfinished", "after_erase"])]
     drill: bool,
+    /// Restore the intact part of a damaged storage
+    #[arg(long)]
+    accept_loss: bool,
 }
 
 /// One run of the command.
@@ -124,6 +127,7 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
         fenced: None,
         advice: Vec::new(),
     };
+    run.accepted_losses().await?;
     let stop = Stop::on_signals()?;
     let restored = match run.args.nats_url.clone() {
         Some(url) => {
@@ -158,7 +162,7 @@ impl Run {
             passwords: self.args.nats_passwords.clone().map(Passwords),
             streams: self.source.stream_count()?,
         };
-        let target = locations::target(&self.args, &self.source)?.settings();
+        let target = locations::target(&self.args, &self.source).settings();
         if target.is_none() {
             if self.source.archive().is_some() || self.args.storage.is_specified() {
                 return Err(Failure::Usage(
@@ -203,6 +207,9 @@ impl Run {
             self.fenced = Some(original.clone());
             Box::pin(takeover.fence(&mut self.source)).await?;
         }
+        for loss in self.accepted_losses().await? {
+            self.screen.note("warning", &loss);
+        }
         let skipped = Box::pin(restore.load(&self.source)).await?;
         let generation = match &takeover {
             Some(takeover) => Some(Box::pin(takeover.adopt(&self.source, broker)).await?),
@@ -216,6 +223,18 @@ impl Run {
         }
         restore.release().await?;
         Ok(summary)
+    }
+
+    /// Fails if the source is damaged, unless the operator has accepted that.
+    async fn accepted_losses(&self) -> Result<Vec<String>, Failure> {
+        let losses = Box::pin(self.source.losses()).await?;
+        if losses.is_empty() || self.args.accept_loss {
+            return Ok(losses);
+        }
+        Err(Failure::Unsuccessful(format!(
+            "{}\nput back an intact copy, or pass `--accept-loss` to restore the rest",
+            losses.join("\n")
+        )))
     }
 
     fn advise(&mut self, line: impl Into<String>) {

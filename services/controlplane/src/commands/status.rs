@@ -4,11 +4,19 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use client::{api::Api, calls, failure::Failure};
 use contracts::{
+    hold::HoldScope,
     ids::SkillKey,
     operations::{action::ActionSummary, approval, execution, hold, incident},
     registry::OperationName,
 };
-use local::up::project::status::{State, Status};
+use local::up::{
+    project::status::{State, Status},
+    saved_settings::last_generation,
+};
+use ops::doctor::{
+    backup,
+    finding::{self, Finding},
+};
 use serde::{Serialize, de::DeserializeOwned};
 use serde_json::{Value, json};
 use skills::entry_point::is_reserved;
@@ -28,6 +36,8 @@ struct Report {
     workspace: String,
     project: Option<Status>,
     tools: BTreeMap<SkillKey, Tools>,
+    /// Absent if the context has no access to the log.
+    backup: Option<Finding>,
     /// Each of these is absent if the caller may not read it.
     trial: Option<BTreeSet<String>>,
     holds: Option<hold::ListOutput>,
@@ -49,6 +59,19 @@ struct Tools {
 }
 
 pub async fn run(global: &GlobalArgs) -> Result<(), Failure> {
+    let result = Box::pin(print_report(global)).await;
+    if matches!(result, Err(Failure::Unreachable { .. }))
+        && let Some(fence) = last_generation::fence(&global.context_sibling("")).await
+    {
+        return Err(Failure::unreachable(
+            "the control plane is not running",
+            fence.to_string(),
+        ));
+    }
+    result
+}
+
+async fn print_report(global: &GlobalArgs) -> Result<(), Failure> {
     let session = global.session("admin")?;
     let api = &session.api;
     let mut tools: BTreeMap<SkillKey, Tools> = BTreeMap::new();
@@ -92,6 +115,7 @@ pub async fn run(global: &GlobalArgs) -> Result<(), Failure> {
             .selected_workspace()
             .map_or_else(|| Status::read(&global.context_sibling("")), |_| None),
         tools,
+        backup: backup_health(global).await,
         trial: policy.map(|it| it.bundle.trial),
         holds: query(api, OperationName::HoldList, json!({})).await?,
         approvals: query(
@@ -109,6 +133,12 @@ pub async fn run(global: &GlobalArgs) -> Result<(), Failure> {
         .screen
         .print_result(&report, || report.render(session.screen));
     Ok(())
+}
+
+async fn backup_health(global: &GlobalArgs) -> Option<Finding> {
+    let context = global.context().ok().filter(|it| it.reader.is_some())?;
+    let reader = ops::log::reader_options(&context).ok()?;
+    Some(backup::summary(&reader).await)
 }
 
 async fn query<T: DeserializeOwned>(
@@ -164,11 +194,23 @@ impl Report {
                 &format!("{name}: {}{state}", count(tools.count, "tool")),
             ));
         }
+        if let Some(backup) = &self.backup {
+            let line = screen.labeled("backup", &backup.to_string());
+            lines.push(match backup.state {
+                finding::State::Well => line,
+                finding::State::Warning | finding::State::Unknown => screen.waiting(&line),
+                finding::State::Wrong => screen.alert(&line),
+            });
+        }
         for hold in self.holds.iter().flat_map(|it| &it.holds) {
-            lines.push(screen.alert(&screen.labeled(
-                "on hold",
-                &format!("{}: see `controlplane hold list`", hold.scope.label(None)),
-            )));
+            let advice = if hold.scope == HoldScope::Restore {
+                "review it with `controlplane hold lift --restore`"
+            } else {
+                "see `controlplane hold list`"
+            };
+            lines.push(screen.alert(
+                &screen.labeled("on hold", &format!("{}: {advice}", hold.scope.label(None))),
+            ));
         }
         if let Some(open @ 1..) = self.incidents {
             lines.push(screen.labeled(

@@ -4,6 +4,8 @@
 mod confirmations;
 #[path = "caller_steps/overlapping.rs"]
 mod overlapping;
+#[path = "caller_steps/restores.rs"]
+mod restores;
 #[path = "caller_steps/secrets.rs"]
 mod secrets;
 
@@ -57,7 +59,11 @@ fn waiting(mut request: Value) -> Value {
 
 /// Installs the skill `desk` from a proposal. `quick` times out before it can be reported.
 async fn desk() -> World {
-    let world = World::up().await;
+    desk_with(&[]).await
+}
+
+async fn desk_with(options: &[&str]) -> World {
+    let world = World::up_with(options).await;
     let action = json!({ "input": { "type": "object" } });
     let pay = json!({ "input": { "type": "object", "properties": { "to": {}, "cents": {}, "reason": {}, "currency": { "default": "EUR" } } } });
     let mut first = request("get", &json!({}));

@@ -105,7 +105,7 @@ fn a_backup_must_be_complete_and_current() {
         }))
     };
     passes(&behind(2_000), "2 s behind");
-    fails(&behind(90_000), "90 s behind, and lacks 3 events");
+    fails(&behind(90_000), "90 s behind, and lacks up to 3 events");
     then(
         &given(Backup::Incomplete),
         &[(State::Warning, "not complete")],
@@ -157,6 +157,7 @@ fn a_broker_user_must_have_the_required_permissions_and_no_more() {
     let may = |publish: &[&str], never: &[&str]| Permissions {
         publish: list(publish),
         deny_publish: list(never),
+        deny_subscribe: Vec::new(),
         subscribe: list(&["_INBOX_executor.>"]),
         allow_responses: false,
     };

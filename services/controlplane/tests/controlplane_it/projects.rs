@@ -14,8 +14,10 @@ use tempfile::TempDir;
 use testkit::time::poll;
 
 use crate::{
+    backups::{backup, finish_review, restore},
     cli::{assert_contains, edit_json},
     mock::ThreadServer,
+    users::as_user,
     world::{World, directory, type_in},
 };
 
@@ -77,6 +79,16 @@ impl Shop {
 
     async fn up(&self) -> World {
         World::up_with(&["--project", &self.file()]).await
+    }
+
+    async fn replace_by_restore(&self, world: &mut World) {
+        let kept = self.files.path().join("backup");
+        backup(world, &kept).exits(0);
+        world.stop().await;
+        fs::remove_dir_all(world.data()).unwrap();
+        restore(&kept, &world.data(), &[]).exits(0);
+        world.again_with(&["--project", &self.file()]).await;
+        finish_review(world);
     }
 
     fn calls(&self) -> Vec<String> {
@@ -228,7 +240,7 @@ async fn notifications_schedules_and_people_follow_the_file() {
          notifications:\n  chat: { kind: slack, urlFile: ./hook.url, private: true }\n\
          schedules:\n  nightly: { cron: '0 3 1 1 *', call: shop/list }\n",
     );
-    let world = shop.up().await;
+    let mut world = shop.up().await;
     call(&world, "order", "a").await;
     poll("the notification arrives", async || {
         shop.calls() == ["/chat"]
@@ -238,6 +250,10 @@ async fn notifications_schedules_and_people_follow_the_file() {
         world.ask(&["schedule", "list"])["items"][0]["scheduleId"],
         "nightly"
     );
+    let earlier_token = world.context_field("/identities/ann/token");
+    shop.replace_by_restore(&mut world).await;
+    as_user(&world, "ann", &earlier_token, &["approvals"]).exits(0);
+    world.ask(&["--as", "ann", "approvals"]);
     world
         .type_in(&["--as", "helper", "log"])
         .exits(0)

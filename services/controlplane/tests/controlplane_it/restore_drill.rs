@@ -16,8 +16,11 @@ use testkit::user_client::UserClient;
 use tokio::{runtime, sync::oneshot};
 
 use crate::{
+    agent::eventually,
     backups::{backup, finish_review, restore},
-    cli::resolution,
+    cli::{correction, resolution},
+    remote_users,
+    users::as_user,
     world::{World, data_in, directory},
 };
 
@@ -105,6 +108,25 @@ fn approve(world: &World, id: &str) {
     world.ask(&["execution", "approve", id, "--yes"]);
 }
 
+async fn correct_and_approve(world: &World, id: &str) {
+    world.ask(&correction(
+        id,
+        "pay",
+        r#"{"to":"corrected"}"#,
+        "wrong payee",
+    ));
+    let token = remote_users::add(world, "second", &["--role", "approver"]);
+    let vote = || {
+        as_user(
+            world,
+            "second",
+            &token,
+            &["execution", "approve", id, "--yes"],
+        )
+    };
+    eventually(|| (vote().code == 0).then_some(())).await;
+}
+
 #[tokio::test]
 async fn a_careless_review_repeats_no_payment_and_undoes_no_finished_order() {
     let (mut bank, lost) = Bank::open().await;
@@ -117,6 +139,11 @@ async fn a_careless_review_repeats_no_payment_and_undoes_no_finished_order() {
     ] });
     let order = lost.submit(&["Order", "--draft", &draft.to_string()]);
     lost.wait_until(&order, "execution.step.completed").await;
+    let corrected = request_payment(&lost, "mistyped").await;
+    let draft = json!({ "steps": [{
+        "id": "pay", "uses": "bank/pay", "forEach": ["item"], "maxItems": 9, "with": { "to": { "$item": "" } },
+    }] });
+    let batch = lost.submit_blocked("Pay all", &draft.to_string()).await;
     take_backup(&lost);
     approve(&lost, &paid);
     lost.watch(&paid).exits(0);
@@ -129,20 +156,45 @@ async fn a_careless_review_repeats_no_payment_and_undoes_no_finished_order() {
     world
         .type_in(&["hold", "lift", "--restore"])
         .exits(2)
-        .stdout_has_all(&[&paid, &order, "4 executions will resume"]);
+        .stdout_has_all(&[
+            &paid,
+            &order,
+            "6 executions will resume",
+            &format!("\n  {later} pay\n"),
+        ]);
     finish_review(&world);
-    for id in [&paid, &open] {
+    approve(&world, &batch);
+    correct_and_approve(&world, &corrected).await;
+    for id in [&paid, &open, &batch, &corrected] {
         world.wait_until(id, "execution.failed").await;
     }
+    world.type_in(&["execution", "retry", &paid]).exits(1);
+    world
+        .type_in(&[
+            "execution",
+            "resolve",
+            &batch,
+            "--not-done",
+            "--reason",
+            "checked",
+        ])
+        .exits(2)
+        .stderr_has("ID: `pay-0`");
+    world
+        .type_in(&resolution(&open, "call", &["--not-done"], "checked"))
+        .exits(1)
+        .stderr_has("`pay`");
     world.ask(&["execution", "cancel", &order]);
     world.wait_until(&order, "execution.step.blocked").await;
     assert_eq!(bank.ledger("/inputs/to"), ["paid"]);
 
-    for (id, outcome) in [
-        (&paid, &["--done", "--output", "{}"][..]),
-        (&open, &["--not-done"]),
+    for (id, step, outcome) in [
+        (&paid, "pay", &["--done", "--output", "{}"][..]),
+        (&open, "pay", &["--not-done"]),
+        (&batch, "pay-0", &["--not-done"]),
+        (&corrected, "pay", &["--not-done"]),
     ] {
-        world.ask(&resolution(id, "pay", outcome, "checked the ledger"));
+        world.ask(&resolution(id, step, outcome, "checked the ledger"));
         world.wait_until(id, "execution.completed").await;
     }
     let go_on = ["hold", "lift", "--restore", "--go-on", "--yes"];
@@ -150,7 +202,10 @@ async fn a_careless_review_repeats_no_payment_and_undoes_no_finished_order() {
     world.type_in(&go_on).exits(1).stderr_has("HOLD_NOT_FOUND");
     approve(&world, &later);
     world.watch(&later).exits(0);
-    assert_eq!(bank.ledger("/inputs/to"), ["paid", "open", "later"]);
+    assert_eq!(
+        bank.ledger("/inputs/to"),
+        ["paid", "open", "item", "corrected", "later"]
+    );
 
     let evidence = world.scratch("evidence.json");
     world

@@ -3,15 +3,10 @@
 //! A restore gives every such step of an unfinished run an unknown outcome. A run that the backup lacks would instead
 //! be repeated by its caller's retry. One wait for each run is therefore enough.
 
-use std::time::Duration;
-
 use contracts::events::executor::StepStarted;
 use domain::execution::steps::needs_no_call;
 
 use super::Driver;
-
-/// After this time the call is sent anyway, so that an outage of the storage does not stop work.
-const WAIT_MAX: Duration = Duration::from_secs(3);
 
 impl Driver<'_> {
     /// Returns whether it waited, in which case the attempt may have been held or cancelled since.
@@ -22,13 +17,12 @@ impl Driver<'_> {
         if is_covered || !self.sends_unrepeatable_call(started) {
             return false;
         }
-        let remaining = Duration::from_millis(started.timeout_at.since_ms(self.host.ambient.now()));
-        let limit = WAIT_MAX.min(remaining / 2);
-        let Some(is_backed_up) = self.host.journal.await_backup(limit).await else {
+        if !self
+            .host
+            .await_backup(&started.step_id, started.timeout_at)
+            .await
+        {
             return false;
-        };
-        if !is_backed_up {
-            tracing::warn!(step = %started.step_id, "the backup is behind: sending a call that a restore would not know of");
         }
         self.awaited_backup_for = Some(started.run_id);
         true

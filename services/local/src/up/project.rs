@@ -3,12 +3,12 @@
 //! * [`pinning`]: lists the tools of new servers; [`sign_in`]: signs in to those that require it
 //! * [`prepared`]: everything that an edit needs, checked before anything changes
 //! * `confirmation`: asks a person before an edit loosens anything; `answer`: reads their answer in the terminal
-//! * `host`: the local key and tokens
+//! * [`host`]: the local key and tokens
 //! * `watch`: detects edits; [`status`]: the outcome of the last one
 
 mod answer;
 mod confirmation;
-mod host;
+pub mod host;
 pub mod pinning;
 pub mod prepared;
 pub mod sign_in;

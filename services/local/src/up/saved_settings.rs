@@ -4,7 +4,9 @@
 //! the files' content. Keys, users' tokens and the broker's passwords are never saved.
 //!
 //! * `saver`: saves them whenever they change
+//! * [`last_generation`]: where they were saved
 
+pub mod last_generation;
 pub(super) mod saver;
 
 use std::{
@@ -19,9 +21,11 @@ use client::{
     secrets::{write_private, write_private_json},
 };
 use contracts::ids::WorkspaceId;
+use edge::config::names::IDENTITY_PROVIDERS_FILE;
 use project::loaded::lock_path;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
+use terminal::screen::shell_quote;
 
 use super::{
     bridges,
@@ -47,6 +51,7 @@ pub struct SavedSettings {
     /// The options that `up` does not remember, as typed in a shell.
     options: Vec<String>,
     project: Option<PathBuf>,
+    identity_providers: Option<PathBuf>,
     /// The configuration files, with their content in base64 if it is saved.
     files: BTreeMap<PathBuf, Option<String>>,
 }
@@ -86,6 +91,7 @@ impl SavedSettings {
         restoration.settings()?;
         restoration.generated_files()?;
         restoration.project()?;
+        restoration.identity_providers()?;
         write_private_json(&directory.addresses(), &self.addresses)
             .context("cannot write the addresses")?;
         let mut notes = restoration.notes;
@@ -165,6 +171,24 @@ impl Restoration<'_> {
             ));
         }
         self.recover(&lock_path(file)).map(drop)
+    }
+
+    fn identity_providers(&mut self) -> Result<(), Failure> {
+        let Some(file) = &self.saved.identity_providers else {
+            return Ok(());
+        };
+        let note = match self.recover(file)? {
+            Some(found) => format!(
+                "start `up` with {IDENTITY_PROVIDERS_FILE}={}",
+                shell_quote(&self.destination.join(found).to_string_lossy())
+            ),
+            None => format!(
+                "the identity providers file `{}` is missing: put it back, and set {IDENTITY_PROVIDERS_FILE}",
+                file.display()
+            ),
+        };
+        self.notes.push(note);
+        Ok(())
     }
 
     /// Returns the original path if the file exists, or else that of its saved copy, relative to the data directory.

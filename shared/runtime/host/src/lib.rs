@@ -12,6 +12,7 @@
 //! * [`wake`], [`processing_error`]: messages that trigger processing of an aggregate, and errors in handling them
 //! * [`incident`]: failures that need an operator's attention
 //! * [`invariant`]: contains a panic within the work on one aggregate
+//! * `backup_wait`: delays an unrepeatable call until it is backed up
 //! * [`bridges`]: requests about users' credentials
 //! * [`access`]: writes the access log
 //! * [`clock`], [`health`]: time, randomness and readiness
@@ -20,6 +21,7 @@
 pub mod access;
 pub mod aggregate;
 pub mod aggregate_cache;
+mod backup_wait;
 pub mod bridges;
 pub mod catalogue;
 pub mod clock;

@@ -16,6 +16,7 @@ mod schedules;
 pub mod source;
 pub mod takeover;
 mod tasks;
+pub mod tokens;
 
 use std::{
     collections::BTreeMap,
@@ -31,7 +32,10 @@ use contracts::{
     canonical::Digest, ids::WorkspaceId, operations::access::AccessKind, time::Timestamp,
 };
 use futures::future::try_join_all;
-use host::clock::{Ambient as _, System};
+use host::{
+    clock::{Ambient as _, System},
+    failpoint,
+};
 use journal::{
     archive::LIVE_AGE_MIN,
     erased::Redaction,
@@ -57,6 +61,9 @@ const FORMAT: u32 = 2;
 
 /// The format of a backup whose snapshots contain every event.
 const FORMAT_WITHOUT_ARCHIVE: u32 = 1;
+
+/// How often a backup is started before it fails. One erasure can invalidate two attempts.
+const ATTEMPTS_MAX: u32 = 5;
 
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
@@ -122,11 +129,8 @@ fn write_error(path: &Path, error: &io::Error) -> Failure {
     ))
 }
 
-/// Writes each stream to its own file. Also returns the broker version.
-async fn snapshot_streams(
-    client: &SnapshotClient,
-    directory: &Path,
-) -> Result<(String, Vec<SnapshotFile>), Failure> {
+/// Checks that the broker has a log that can be backed up, and returns its version.
+async fn begin(client: &SnapshotClient) -> Result<String, Failure> {
     let version = client.version().map_err(snapshot_error)?;
     client
         .require_readable_store()
@@ -143,6 +147,15 @@ async fn snapshot_streams(
         let (id, record) = command_record(AccessKind::Backup, "backup", None);
         warn_if_unrecorded(client.record_access(&id, &record).await);
     }
+    Ok(version)
+}
+
+/// Writes each stream to its own file.
+async fn snapshot_streams(
+    client: &SnapshotClient,
+    directory: &Path,
+) -> Result<Vec<SnapshotFile>, Failure> {
+    let names = client.streams().await.map_err(snapshot_error)?;
     let mut consumers = BTreeMap::new();
     let mut stages: BTreeMap<Stage, Vec<String>> = BTreeMap::new();
     for name in names {
@@ -179,7 +192,8 @@ async fn snapshot_streams(
         });
         files.extend(try_join_all(taken).await?);
     }
-    Ok((version, files))
+    failpoint::reach("backup-snapshots-taken");
+    Ok(files)
 }
 
 async fn snapshot_stream(
@@ -260,45 +274,73 @@ impl Backup {
         redaction: Option<Arc<Redaction>>,
     ) -> Result<Self, Failure> {
         prepare(directory)?;
-        let is_erased = redaction.is_some();
         let client = SnapshotClient::open(options)
             .await
             .map_err(connection_error)?
             .with_redaction(redaction.clone());
-        let taken_at = System.now();
-        let written = match snapshot_streams(&client, directory).await {
-            Ok((broker_version, files)) => {
-                let is_log_stream = |snapshot_file: &&SnapshotFile| {
-                    Stage::of(&snapshot_file.snapshot.stream) == Stage::Log
-                };
-                let backup = Backup {
-                    format: FORMAT_WITHOUT_ARCHIVE,
-                    storage: None,
-                    archive: None,
-                    is_erased,
-                    taken_at,
-                    version: env!("CARGO_PKG_VERSION").to_owned(),
-                    broker_version,
-                    workspace,
-                    streams: u8::try_from(files.iter().filter(is_log_stream).count())
-                        .unwrap_or(u8::MAX),
-                    files,
-                };
-                Box::pin(backup.complete(options, directory, redaction.as_deref())).await
-            }
-            Err(failure) => Err(failure),
-        };
+        let redaction = redaction.as_deref();
+        let writing = Self::between_erasures(&client, options, directory, workspace, redaction);
+        let written = Box::pin(writing).await;
         client.close().await;
         written.inspect_err(|_| clear(directory))
     }
 
-    /// Makes the snapshots independent of the log's storage, and writes the description.
-    async fn complete(
-        mut self,
+    /// An erasure changes the archive in place, so a backup that overlaps its start or its completion could have its
+    /// record without its tombstones, or the reverse. Such a backup is taken again.
+    async fn between_erasures(
+        client: &SnapshotClient,
+        options: &ConnectOptions,
+        directory: &Path,
+        workspace: Option<WorkspaceId>,
+        redaction: Option<&Redaction>,
+    ) -> Result<Self, Failure> {
+        let broker_version = begin(client).await?;
+        for attempt in 1..=ATTEMPTS_MAX {
+            if attempt > 1 {
+                eprintln!("an erasure changed the log during the backup: starting again");
+                clear(directory);
+            }
+            let before = client.erasure_events().await.map_err(snapshot_error)?;
+            let mut backup = Self {
+                format: FORMAT_WITHOUT_ARCHIVE,
+                storage: None,
+                archive: None,
+                is_erased: redaction.is_some(),
+                taken_at: System.now(),
+                version: env!("CARGO_PKG_VERSION").to_owned(),
+                broker_version: broker_version.clone(),
+                workspace: workspace.clone(),
+                streams: 0,
+                files: Vec::new(),
+            };
+            let copied = Box::pin(backup.copy(client, options, directory, redaction)).await;
+            let after = client.erasure_events().await.map_err(snapshot_error);
+            // The erasure may also have caused a failure, by deleting a file.
+            if after.as_ref().is_ok_and(|it| *it != before) {
+                continue;
+            }
+            copied.and(after)?;
+            backup.write(directory)?;
+            return Ok(backup);
+        }
+        Err(Failure::Unsuccessful(format!(
+            "erasures changed the log during each of {ATTEMPTS_MAX} attempts: try again later, or limit them to \
+             certain times with `--erase-at`"
+        )))
+    }
+
+    /// Takes the snapshots, and makes them independent of the log's storage.
+    async fn copy(
+        &mut self,
+        client: &SnapshotClient,
         options: &ConnectOptions,
         directory: &Path,
         redaction: Option<&Redaction>,
-    ) -> Result<Self, Failure> {
+    ) -> Result<(), Failure> {
+        self.files = snapshot_streams(client, directory).await?;
+        let stages = self.files.iter().map(|it| Stage::of(&it.snapshot.stream));
+        self.streams =
+            u8::try_from(stages.filter(|it| *it == Stage::Log).count()).unwrap_or(u8::MAX);
         for file in &mut self.files {
             if let Some(binding) = file.snapshot.take_binding().map_err(storage::failure)? {
                 self.storage = Some(binding);
@@ -311,8 +353,7 @@ impl Backup {
         if self.archive.is_some() {
             self.format = FORMAT;
         }
-        self.write(directory)?;
-        Ok(self)
+        Ok(())
     }
 
     /// Returns the size of the snapshots and the archive.

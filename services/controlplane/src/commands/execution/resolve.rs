@@ -1,11 +1,12 @@
 //! `execution resolve`: records the actual outcome of a step, as determined by an operator.
 
-use client::{calls, failure::Failure, input::InputText};
+use client::{api::Api, calls, failure::Failure, input::InputText};
 use contracts::{
     events::intake::Resolution,
     ids::{ExecutionId, StepId},
-    operations::execution::{ResolveInput, ResolveOutput, StepStatus},
+    operations::execution::{ExecutionRecord, ResolveInput, ResolveOutput, StepStatus},
     plan::Status,
+    problem::Code,
     registry::OperationName,
 };
 use terminal::{prompt, session::GlobalArgs};
@@ -17,8 +18,8 @@ use crate::arguments::parse_reason;
 pub struct Args {
     /// Execution ID, as shown by `execution list --status failed`
     execution: ExecutionId,
-    /// Step to resolve
-    step: StepId,
+    /// Step to resolve; omit it to list them
+    step: Option<StepId>,
     #[command(flatten)]
     what: ResolutionArgs,
     /// With `--done`, the step's output: a file, `-` for standard input, or JSON. The output must match the
@@ -70,9 +71,12 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
     let screen = session.screen;
     // Include the current run ID, so that a delayed request cannot affect a later run.
     let execution = calls::execution(api, args.execution, None).await?.execution;
+    let step_id = args
+        .step
+        .ok_or_else(|| Failure::Usage(describe_steps(&execution)))?;
     let input = ResolveInput {
         execution_id: args.execution,
-        step_id: args.step,
+        step_id,
         resolution: args.what.resolution(),
         reason: args.reason,
         output,
@@ -125,7 +129,7 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
             "",
         )?;
     }
-    let output: ResolveOutput = api.call(OperationName::ExecutionResolve, &input).await?;
+    let output = send(api, &input, &execution).await?;
     screen.print_result(&output, || {
         let step = &output.step_id;
         let status = screen.state(output.status.as_str());
@@ -156,4 +160,34 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
         }
     });
     Ok(())
+}
+
+async fn send(
+    api: &Api,
+    input: &ResolveInput,
+    execution: &ExecutionRecord,
+) -> Result<ResolveOutput, Failure> {
+    let result = api.call(OperationName::ExecutionResolve, input).await;
+    result.map_err(|mut failure| {
+        if failure.has_code(Code::StepNotFound)
+            && let Failure::Rejected(rejection) = &mut failure
+        {
+            rejection.detail = format!("{}; {}", rejection.detail, describe_steps(execution));
+        }
+        failure
+    })
+}
+
+/// Even a single step is not chosen automatically, because a repeated command could then resolve the next one.
+fn describe_steps(execution: &ExecutionRecord) -> String {
+    let steps = execution.steps.iter().flatten();
+    let resolvable = steps.filter(|it| it.may_resolve == Some(true));
+    let names: Vec<_> = resolvable.map(|it| format!("`{}`", it.id)).collect();
+    if names.is_empty() {
+        return "no step has an outcome to resolve now: see `execution explain`".to_owned();
+    }
+    format!(
+        "specify the step after the execution ID: {}",
+        names.join(", ")
+    )
 }

@@ -3,9 +3,10 @@
 use client::{api::Api, calls, failure::Failure};
 use contracts::{
     hold::HoldScope,
-    operations::{execution, hold},
+    operations::{approval, execution, hold},
     plan::Status,
     registry::OperationName,
+    time::Timestamp,
 };
 use serde_json::json;
 use terminal::{
@@ -68,11 +69,16 @@ impl Args {
             "steps that ran after the backup will be sent again, even if their tool ignores idempotency keys"
         } else {
             "a step that may have run and is unsafe to repeat is not sent: it gets an unknown outcome, which \
-             `execution list --outcome-unknown` shows"
+             `execution list --outcome-unknown` shows\n\
+             if the tool's records lack it, send it with `execution resolve ID STEP --not-done --reason TEXT`; if nothing \
+             ran after the backup, add `--go-on` here"
         });
         if let Some(hold) = placed
             && let Some(filters) = input.as_object_mut()
         {
+            if !self.go_on {
+                warn_of_approvals(api, screen, &found.items, hold.placed_at).await?;
+            }
             filters.insert("createdFrom".to_owned(), json!(hold.placed_at));
             warn_of_resubmissions(
                 screen,
@@ -93,6 +99,30 @@ impl Args {
             "lift it",
         )
     }
+}
+
+/// A pending approval suggests that its step cannot have run, but the vote may be lost too.
+async fn warn_of_approvals(
+    api: &Api,
+    screen: Screen,
+    shown: &[execution::ExecutionSummary],
+    restored_at: Timestamp,
+) -> Result<(), Failure> {
+    let input = json!({ "all": true, "limit": SHOWN_MAX });
+    let pending: Option<approval::ListOutput> =
+        calls::if_permitted(api.call(OperationName::ApprovalList, &input).await)?;
+    let mut pending = pending.map(|it| it.items).unwrap_or_default();
+    pending.retain(|item| {
+        let execution = shown.iter().find(|it| it.execution_id == item.execution_id);
+        execution.is_some_and(|it| it.created_at < Some(restored_at))
+    });
+    if !pending.is_empty() {
+        screen.line("this also applies to these steps once you approve them, because they may have been approved and sent after the backup:");
+    }
+    for item in pending {
+        screen.line(&format!("  {} {}", item.execution_id, item.step_id));
+    }
+    Ok(())
 }
 
 /// A lost execution leaves no record, so its resubmission cannot be told from a new request.

@@ -90,7 +90,7 @@ impl Run {
             passwords: running.passwords,
             streams,
         };
-        let target = locations::target(&self.args, &self.source)?;
+        let target = locations::target(&self.args, &self.source);
         // Otherwise, `up` attaches the default storage, after it has upgraded the streams.
         let needs_storage = target.is_specified() || self.source.archive().is_some();
         let target = needs_storage
@@ -100,6 +100,10 @@ impl Run {
         // Replay has already reported a catalog that cannot be read.
         if let Ok(catalogue) = ops::log::catalogue(&broker.required_options(OPERATOR)?).await {
             up::identities::restore_principals(directory, catalogue.principals())?;
+            let workspace = &setup.settings.workspace;
+            let tokens =
+                up::project::host::restore_tokens(directory, &broker, workspace, &catalogue);
+            self.advice.extend(Box::pin(tokens).await?);
             if catalogue.principals().workspaces().next().is_none() {
                 let principals =
                     shell_quote(&self.args.data.join("principals.json").to_string_lossy());

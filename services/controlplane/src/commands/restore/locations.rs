@@ -1,12 +1,13 @@
 //! Determines what a restore reads, and which storage the restored log uses.
 
-use std::path::Path;
-
 use client::failure::Failure;
-use journal::generation::{Binding, Location, Settings, StorageError};
+use journal::generation::{Location, Settings, StorageError};
 use local::up::storage::of_directory;
 use ops::{
-    backup::{restore::Purpose, source::Source},
+    backup::{
+        restore::Purpose,
+        source::{Source, unrestorable},
+    },
     storage::{StorageArgs, describe, failure},
 };
 use terminal::screen::Screen;
@@ -22,6 +23,12 @@ pub(super) async fn open_source(args: &Args, screen: Screen) -> Result<Source, F
                 "backup",
                 &format!("taken at {}, all snapshots verified", source.taken_at()),
             );
+            if !args.after_erase {
+                screen.note(
+                    "warning",
+                    "this restores any data that was erased after that time",
+                );
+            }
             return Ok(source);
         }
         if !directory.is_dir() {
@@ -45,7 +52,7 @@ pub(super) async fn open_source(args: &Args, screen: Screen) -> Result<Source, F
     }
     let source = match opened {
         Err(StorageError::NoBackup(location)) => return Err(no_backup(&location)),
-        opened => opened.map_err(failure)?,
+        opened => opened.map_err(unrestorable)?,
     };
     screen.note("storage", &describe(&settings));
     if let Some(original) = source.original()
@@ -57,14 +64,14 @@ pub(super) async fn open_source(args: &Args, screen: Screen) -> Result<Source, F
 }
 
 /// Returns the storage of the restored log. Without a location, a data directory uses its own.
-pub(super) fn target(args: &Args, source: &Source) -> Result<StorageArgs, Failure> {
+pub(super) fn target(args: &Args, source: &Source) -> StorageArgs {
     let mut target = args.storage.clone();
     let Some(original) = source.original() else {
-        return Ok(target);
+        return target;
     };
     let is_storage = source.backup().is_none();
     let continues_there = match args.purpose() {
-        Purpose::Recovery => is_storage && !is_in_data_directory(original)?,
+        Purpose::Recovery => is_storage && !original.is_in_data_directory(),
         Purpose::Drill => false,
         Purpose::Erasure => true,
     };
@@ -78,16 +85,7 @@ pub(super) fn target(args: &Args, source: &Source) -> Result<StorageArgs, Failur
     if target.storage == Some(settings.location) {
         target.storage_credentials = target.storage_credentials.or(settings.credentials_file);
     }
-    Ok(target)
-}
-
-/// Returns whether a storage would be deleted with the data directory of the original.
-pub(super) fn is_in_data_directory(original: &Binding) -> Result<bool, Failure> {
-    let Location::Directory(storage) = &original.settings.location else {
-        return Ok(false);
-    };
-    let parent = storage.parent().unwrap_or(Path::new("/"));
-    Ok(of_directory(parent)?.is_some())
+    target
 }
 
 fn no_backup(location: &Location) -> Failure {

@@ -8,7 +8,7 @@ use ops::backup::restore::{Purpose, RestoreSummary, UnfinishedAction};
 use terminal::screen::{count, sanitize_text, shell_quote};
 use tokio::time::timeout;
 
-use super::{Run, locations::is_in_data_directory};
+use super::Run;
 
 /// How long the storage can delay the report of a failure, which it may have caused.
 const FENCE_TIMEOUT: Duration = Duration::from_secs(3);
@@ -75,7 +75,7 @@ impl Run {
         let location = &original.settings.location;
         let has_moved = match &self.args.storage.storage {
             Some(target) => target != location,
-            None => is_in_data_directory(original).unwrap_or(false),
+            None => original.is_in_data_directory(),
         };
         Some(if self.fenced.is_none() {
             format!(
@@ -96,7 +96,7 @@ impl Run {
             vec!["repeat any later revocations, legal holds and erasure requests".to_owned()];
         // An erasure rewrites the storage, but no full backup.
         if self.source.backup().is_some() {
-            lines.push("repeat any later erasures with `erase --repeat`".to_owned());
+            lines.push("data that was erased after the backup is readable again: before you start, run `erase --repeat` with the original's `report erasures --json`".to_owned());
         }
         for workspace in &restored.held {
             lines.push(format!("erasure is suspended in `{workspace}`: when you have repeated them, run `retention release {RESTORE_HOLD}`"));

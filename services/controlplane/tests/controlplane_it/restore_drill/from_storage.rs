@@ -15,6 +15,7 @@ use super::{Bank, approve, request_payment};
 use crate::{
     backups::{finish_review, restore},
     cli::{HELLO, edit_json, resolution},
+    provider,
     world::{World, data_in, directory},
 };
 
@@ -61,6 +62,29 @@ fn assert_denied(world: &World, action: &str) {
     world.watch(&id).exits(1);
 }
 
+fn assert_damage_needs_consent(lost: &World, data: &Path) {
+    let generation = lost.path("storage/generations/1");
+    let recent = fs::read_dir(generation.join("recent")).unwrap();
+    let points = fs::read_dir(generation.join("points")).unwrap();
+    let newest = points.map(|it| it.unwrap().file_name()).max().unwrap();
+    let mut files: Vec<_> = recent.map(|it| it.unwrap().path()).collect();
+    files.retain(|it| it.file_name().unwrap() > newest.as_os_str());
+    files.push(generation.join("settings"));
+    let intact: Vec<_> = files.iter().map(|it| fs::read(it).unwrap()).collect();
+    for file in &files {
+        fs::write(file, "damaged").unwrap();
+    }
+    restore(&lost.data(), data, &[])
+        .exits(1)
+        .stderr_has("is corrupt: the newest intact recovery point is from")
+        .stderr_has("the settings of `up` are lost")
+        .stderr_has("--accept-loss");
+    assert!(!lost.path("storage/fences").exists());
+    for (file, bytes) in files.iter().zip(intact) {
+        fs::write(file, bytes).unwrap();
+    }
+}
+
 #[tokio::test]
 async fn a_restore_fences_the_original_and_keeps_its_spending_and_slots() {
     let (mut bank, mut original) = Bank::open().await;
@@ -71,6 +95,7 @@ async fn a_restore_fences_the_original_and_keeps_its_spending_and_slots() {
     let storage = original.scratch("storage");
     let key = original.scratch("key");
     fs::write(&key, "7".repeat(64)).unwrap();
+    provider::configure(original.directory.path());
     original
         .again_with(&["--storage", &storage, "--storage-key", &key])
         .await;
@@ -81,6 +106,11 @@ async fn a_restore_fences_the_original_and_keeps_its_spending_and_slots() {
     approve(&original, &open);
     original.wait_until(&open, "execution.step.started").await;
 
+    original
+        .type_in(&["backup", "status"])
+        .exits(0)
+        .stdout_has("behind the log");
+    assert!(original.ask(&["status"])["backup"].is_object());
     let place = directory();
     let data = data_in(place.path());
     let storage = Path::new(&storage);
@@ -95,6 +125,7 @@ async fn a_restore_fences_the_original_and_keeps_its_spending_and_slots() {
         1
     );
 
+    fs::remove_file(original.scratch(provider::FILE)).unwrap();
     let checkpoint_key = original.path("secrets/checkpoints.pem");
     restore(
         storage,
@@ -107,13 +138,21 @@ async fn a_restore_fences_the_original_and_keeps_its_spending_and_slots() {
         ],
     )
     .exits(0)
-    .stdout_has_all(&["recovered all events up to", "the original is fenced"]);
+    .stdout_has_all(&[
+        "recovered all events up to",
+        "the original is fenced",
+        "start `up` with CONTROL_PLANE_IDENTITY_PROVIDERS_FILE=",
+    ]);
     drop(stuck);
     original
         .process()
         .line("a restore replaced this installation")
         .await;
     original.process().wait(Duration::from_mins(1)).await;
+    original
+        .type_in(&["status"])
+        .exits(3)
+        .stderr_has("a restore replaced this installation");
 
     let world = World::up_in(place).await;
     bank.connect(&world);
@@ -195,17 +234,16 @@ async fn an_earlier_time_revokes_later_grants_and_keeps_later_restrictions() {
     restore(&lost.data(), &data, &["--at", "2020-01-01T00:00:00Z"])
         .exits(2)
         .stderr_has("the log begins at");
-    let settings = lost.path("storage/generations/1/settings");
-    let intact = fs::read(&settings).unwrap();
-    fs::write(&settings, "damaged").unwrap();
-    restore(&lost.data(), &data, &[])
-        .exits(1)
-        .stderr_has("is corrupt");
-    assert!(!lost.path("storage/fences").exists());
-    fs::write(&settings, intact).unwrap();
-    restore(&lost.data(), &data, &["--at", &at])
+    assert_damage_needs_consent(&lost, &data);
+    fs::write(
+        lost.path("storage/generations/1/points/000000999999"),
+        "damaged",
+    )
+    .unwrap();
+    restore(&lost.data(), &data, &["--at", &at, "--accept-loss"])
         .exits(0)
         .stdout_has_all(&[
+            "lacks all later events",
             "1 on hold, 1 cancelled",
             "demo: set the policy back",
             "disabled the skill `bank` 2.0.0",

@@ -11,6 +11,7 @@ use anyhow::Context as _;
 use auth::watched::Stamp;
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use client::failure::Failure;
+use edge::config::names::IDENTITY_PROVIDERS_FILE;
 use journal::{generation::Generation, jetstream::ConnectOptions};
 use ops::storage::failure;
 use project::{FILE_NAME, loaded::lock_path};
@@ -18,7 +19,7 @@ use terminal::screen::{Screen, shell_quote};
 use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
-use super::{GENERATED, SavedSettings};
+use super::{GENERATED, SavedSettings, last_generation};
 use crate::up::{
     Args,
     directory::{Settings, read_json},
@@ -42,6 +43,7 @@ pub struct Saver {
     root: PathBuf,
     addresses: PathBuf,
     project: PathBuf,
+    identity_providers: Option<PathBuf>,
     /// The files that the settings specify.
     named: Vec<PathBuf>,
     options: Vec<String>,
@@ -55,7 +57,13 @@ impl Saver {
     pub fn new(setup: &LocalSetup<'_>, reader: ConnectOptions) -> Self {
         let settings = &setup.settings;
         let optional = [&settings.notices, &settings.slack, &settings.drafter];
+        #[expect(
+            clippy::disallowed_methods,
+            reason = "the services inherit this setting"
+        )]
+        let providers = std::env::var_os(IDENTITY_PROVIDERS_FILE).filter(|it| !it.is_empty());
         Self {
+            identity_providers: providers.map(|it| absolute(Path::new(&it))),
             root: setup.directory.root().to_owned(),
             addresses: setup.directory.addresses(),
             project: absolute(
@@ -108,10 +116,10 @@ impl Saver {
         if self.saved.as_ref().is_some_and(is_current) {
             return Ok(());
         }
-        // Each erasure changes the generation.
         let current = binding(&self.reader)
             .await?
             .context("the log has no storage")?;
+        last_generation::save(&self.root, &current)?;
         let settings = self.collect(&stamps, current.settings.key_file.is_some())?;
         let bytes = serde_json::to_vec(&settings).map_err(anyhow::Error::new)?;
         let generation = Generation::open(current).await.map_err(failure)?;
@@ -125,6 +133,7 @@ impl Saver {
 
     fn scan(&self) -> Stamps {
         let mut files = self.named.clone();
+        files.extend(self.identity_providers.clone());
         files.extend([self.project.clone(), lock_path(&self.project)]);
         for folder in GENERATED {
             let entries = fs::read_dir(self.root.join(folder)).into_iter().flatten();
@@ -152,6 +161,7 @@ impl Saver {
             settings: Settings::read(&self.root)?,
             addresses: read_json(&self.addresses)?.unwrap_or_default(),
             options: self.options.clone(),
+            identity_providers: self.identity_providers.clone(),
             project: Some(self.project.clone()).filter(|it| stamps.contains_key(it)),
             files,
         })

@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, fmt};
 
 use contracts::time::Timestamp;
 use serde::{Deserialize, Serialize};
-use storage::{Settings, Storage};
+use storage::{Location, Settings, Storage};
 use uuid::Uuid;
 
 use super::error::StorageError;
@@ -55,6 +55,18 @@ impl fmt::Display for Fence {
 }
 
 impl Binding {
+    /// The file in which a data directory of `up` records its storage.
+    pub const DATA_DIRECTORY_FILE: &str = "storage.json";
+
+    /// Returns whether the storage is in a data directory of `up`, and is therefore lost with the broker. Blocks while
+    /// the file system is unresponsive.
+    pub fn is_in_data_directory(&self) -> bool {
+        match &self.settings.location {
+            Location::Directory(path) => path.with_file_name(Self::DATA_DIRECTORY_FILE).exists(),
+            Location::Bucket(_) => false,
+        }
+    }
+
     /// Lists the generations that can be restored, oldest first.
     pub async fn active(settings: &Settings) -> Result<Vec<Self>, StorageError> {
         let storage = Storage::open(settings)?;

@@ -14,7 +14,7 @@ const POINTS: &str = "points";
 const POINTS_KEPT: u64 = 32;
 
 /// The folder of the files that later points replace.
-const RECENT: &str = "recent";
+pub(super) const RECENT: &str = "recent";
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
@@ -53,7 +53,7 @@ pub(super) struct QueueFiles {
 #[derive(Debug, Clone, Copy)]
 pub struct BackupStatus {
     pub taken_at: Timestamp,
-    /// The number of events that the backup lacks.
+    /// The number of events that the backup lacks, including any padding.
     pub pending: u64,
     /// The age of the oldest of them.
     pub lag_ms: u64,
@@ -78,13 +78,30 @@ impl RecoveryPoint {
         };
         match known.filter(|it| it.number == number) {
             Some(known) => Ok(Some(known.clone())),
-            None => generation.read(&point_file(number)).await.map(Some),
+            None => Self::read(generation, number).await.map(Some),
         }
     }
 
     pub async fn newest_number(generation: &Generation) -> Result<Option<u64>, StorageError> {
+        Ok(Self::numbers(generation).await?.pop_last())
+    }
+
+    pub async fn numbers(generation: &Generation) -> Result<BTreeSet<u64>, StorageError> {
         let names = generation.list(POINTS).await?;
-        Ok(names.iter().filter_map(|it| number_of(it)).max())
+        Ok(names.iter().filter_map(|it| number_of(it)).collect())
+    }
+
+    pub async fn read(generation: &Generation, number: u64) -> Result<Self, StorageError> {
+        generation.read(&point_file(number)).await
+    }
+
+    /// Counts the messages that an earlier point lacks.
+    pub fn messages_after(&self, earlier: &Self) -> u64 {
+        let counts = self.streams.iter().map(|(name, shipped)| {
+            let before = earlier.streams.get(name).map_or(0, |it| it.last);
+            shipped.last.saturating_sub(before)
+        });
+        counts.sum()
     }
 
     /// Reads back the files that the archiver never verifies: the catalog, the incomplete windows and the queues.
@@ -169,6 +186,19 @@ fn number_of(name: &str) -> Option<u64> {
 impl JetStreamJournal {
     /// Verifies the newest part of the backup, and compares it with the broker. Returns `None` until the first backup is complete.
     pub async fn backup_status(&self) -> Result<Option<BackupStatus>, StorageError> {
+        let Some((point, status)) = self.compare_backup().await? else {
+            return Ok(None);
+        };
+        point.verify(&self.tier.generation().await?).await?;
+        Ok(Some(status))
+    }
+
+    /// Like [`Self::backup_status`], but reads only the newest point, and none of its files.
+    pub async fn backup_lag(&self) -> Result<Option<BackupStatus>, StorageError> {
+        Ok(self.compare_backup().await?.map(|(_, status)| status))
+    }
+
+    async fn compare_backup(&self) -> Result<Option<(RecoveryPoint, BackupStatus)>, StorageError> {
         self.binding().await?;
         let generation = self.tier.generation().await?;
         generation.require_current().await?;
@@ -192,7 +222,6 @@ impl JetStreamJournal {
                 .map_or(0, |it| now.since_ms(it));
             status.lag_ms = status.lag_ms.max(age);
         }
-        point.verify(&generation).await?;
-        Ok(Some(status))
+        Ok(Some((point, status)))
     }
 }

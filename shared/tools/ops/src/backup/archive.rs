@@ -1,4 +1,4 @@
-//! A full backup's own copy of the events that have moved from the broker to the storage.
+//! A full backup's own copy of the events that have moved from the broker to the storage, and of the incomplete erasures.
 
 use std::{
     collections::BTreeMap,
@@ -27,7 +27,7 @@ pub(super) struct ArchiveCopy {
 }
 
 impl ArchiveCopy {
-    /// Returns `None` if the broker has every event. Call this after the last snapshot.
+    /// Returns `None` if the broker has every event, and none is hidden. Call this after the last snapshot.
     pub async fn create(
         options: &ConnectOptions,
         backup: &Path,

@@ -108,7 +108,8 @@ pub async fn mark(
 ) -> Result<(), Failure> {
     let by = restore_actor()?;
     let text = format!(
-        "Restored from a backup taken at {backup_taken_at}. This request may have run, or been rejected or cancelled, since then."
+        "Restored from a backup taken at {backup_taken_at}. This request may have run, or been rejected or cancelled, since then. \
+         Even if approved, a step that is unsafe to repeat is sent only after an operator confirms that it did not run."
     );
     request_all(broker, unfinished, |known, now| {
         // Only an execution that is stopping or full accepts no comment.

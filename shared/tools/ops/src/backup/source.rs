@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use client::failure::Failure;
-use contracts::{event::Service, time::Timestamp};
+use contracts::{event::Service, time::Timestamp, wording::count};
 use journal::{
     generation::{Binding, Generation, Settings, StorageError, StoredArchive},
     jetstream::{Recovery, Snapshot, SnapshotClient},
@@ -40,16 +40,52 @@ impl Source {
         })
     }
 
-    /// Opens the newest recovery point of the newest generation.
+    /// Opens the newest intact recovery point of the newest generation. The caller must report its [`Self::losses`].
     pub async fn storage(settings: &Settings) -> Result<Self, StorageError> {
-        let newest = Binding::active(settings).await?.pop();
-        let newest =
-            newest.ok_or_else(|| StorageError::NoBackup(Box::new(settings.location.clone())))?;
-        let recovery = Recovery::open(Generation::open(newest).await?).await?;
+        let recovery = Recovery::newest_intact(newest_generation(settings).await?, None).await?;
         Ok(Self::Storage(Box::new(recovery)))
     }
 
-    /// Fails if a file is damaged, or if the log did not exist at the time `at`. A restore that cannot succeed must not
+    /// Advances to what the original has shipped since the storage was opened.
+    pub(super) async fn refresh(&mut self) -> Result<(), StorageError> {
+        if let Self::Storage(recovery) = self {
+            let generation =
+                newest_generation(&recovery.archive.generation.binding().settings).await?;
+            **recovery = Recovery::newest_intact(generation, Some(recovery)).await?;
+        }
+        Ok(())
+    }
+
+    /// Describes each damaged file that a restore can do without, and what is lost with it.
+    pub async fn losses(&self) -> Result<Vec<String>, Failure> {
+        let Self::Storage(recovery) = self else {
+            return Ok(Vec::new());
+        };
+        let mut losses = Vec::new();
+        if let Some(loss) = &recovery.loss {
+            let lost = match loss.events_max {
+                Some(0) => "no events, but later inbox messages and access records".to_owned(),
+                Some(events) => format!("up to {}", count(events, "later event")),
+                None => "all later events".to_owned(),
+            };
+            losses.push(format!(
+                "{}: the newest intact recovery point is from {}, and lacks {lost}",
+                loss.damage, recovery.taken_at
+            ));
+        }
+        match recovery.archive.generation.saved_settings().await {
+            Ok(_) => {}
+            Err(error) if error.is_damage() => {
+                losses.push(format!(
+                    "{error}: the settings of `up` are lost, including `--workspace`"
+                ));
+            }
+            Err(error) => return Err(failure(error)),
+        }
+        Ok(losses)
+    }
+
+    /// Fails if the archive is damaged, or if the log did not exist at the time `at`. A restore that cannot succeed must not
     /// stop the original.
     pub async fn verify(&self, at: Option<Timestamp>) -> Result<(), Failure> {
         let verified = match self {
@@ -67,15 +103,10 @@ impl Source {
                         "the log begins at {created_at}: specify a later time with `--at`"
                     )));
                 }
-                recovery.verify().await
+                recovery.archive.verify().await
             }
         };
-        match verified {
-            Err(error) if error.is_damage() => Err(Failure::Unsuccessful(format!(
-                "{error}, so nothing was changed: put back an intact copy of that file, or restore another backup"
-            ))),
-            verified => verified.map_err(failure),
-        }
+        verified.map_err(unrestorable)
     }
 
     /// The source contains every event that was stored before this time.
@@ -109,7 +140,7 @@ impl Source {
         }
     }
 
-    /// Returns the events that are not loaded into the broker, and therefore require a storage.
+    /// Returns what requires a storage: the archived events and the incomplete erasures.
     pub fn archive(&self) -> Option<&StoredArchive> {
         match self {
             Self::Full { archive, .. } => archive.as_ref(),
@@ -121,8 +152,11 @@ impl Source {
         let Self::Storage(recovery) = self else {
             return Ok(None);
         };
-        let saved = recovery.archive.generation.saved_settings().await;
-        Ok(saved.map_err(failure)?.map(Vec::from))
+        match recovery.archive.generation.saved_settings().await {
+            // This is among the losses.
+            Err(error) if error.is_damage() => Ok(None),
+            saved => Ok(saved.map_err(failure)?.map(Vec::from)),
+        }
     }
 
     pub(super) fn snapshots(&self) -> Vec<Snapshot> {
@@ -170,4 +204,21 @@ impl Source {
         journal.close().await;
         loaded.map_err(failure)
     }
+}
+
+/// Reports an error that a restore has found before its first change.
+pub fn unrestorable(error: StorageError) -> Failure {
+    if !error.is_damage() {
+        return failure(error);
+    }
+    Failure::Unsuccessful(format!(
+        "{error}, so nothing was changed: put back an intact copy of that file, or restore another backup"
+    ))
+}
+
+pub(super) async fn newest_generation(settings: &Settings) -> Result<Generation, StorageError> {
+    let newest = Binding::active(settings).await?.pop();
+    let newest =
+        newest.ok_or_else(|| StorageError::NoBackup(Box::new(settings.location.clone())))?;
+    Generation::open(newest).await
 }

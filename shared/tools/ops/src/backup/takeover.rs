@@ -8,11 +8,14 @@ use edge::serve::restore::FENCE_INTERVAL;
 use host::clock::{Ambient as _, System};
 use journal::{
     generation::{Binding, Generation, Settings, StorageError},
-    jetstream::Succession,
+    jetstream::{Recovery, Succession},
 };
 use serde_json::{Value, json};
 
-use super::{restore::Purpose, source::Source};
+use super::{
+    restore::Purpose,
+    source::{Source, newest_generation},
+};
 use crate::{
     broker::BrokerSettings,
     storage::{self, failure},
@@ -94,13 +97,14 @@ impl Takeover {
             was_unfenced |= binding.fence().await.map_err(failure)?.is_none();
             binding.fence_all(System.now()).await.map_err(failure)?;
         }
-        if let Source::Storage(recovery) = source {
-            let settings = recovery.archive.generation.binding().settings.clone();
-            *source = Source::storage(&settings).await.map_err(failure)?;
-            if was_unfenced && System.now().since_ms(source.taken_at()) < BUSY_WITHIN_MS {
-                tokio::time::sleep(FENCE_INTERVAL + LAST_SHIPMENT).await;
-                *source = Source::storage(&settings).await.map_err(failure)?;
-            }
+        source.refresh().await.map_err(failure)?;
+        if was_unfenced
+            && let Source::Storage(recovery) = source
+            && (recovery.loss.is_some()
+                || System.now().since_ms(recovery.taken_at) < BUSY_WITHIN_MS)
+        {
+            tokio::time::sleep(FENCE_INTERVAL + LAST_SHIPMENT).await;
+            source.refresh().await.map_err(failure)?;
         }
         Ok(())
     }
@@ -159,9 +163,10 @@ impl Takeover {
 
 /// Fails if completing an erasure would delete the only copy of some events.
 async fn require_no_newer_events(erased: &Source, storage: &Settings) -> Result<(), Failure> {
-    let stored = match Source::storage(storage).await {
+    let newest = async { Recovery::open(newest_generation(storage).await?).await };
+    let stored = match newest.await {
         Err(StorageError::NoBackup(_)) => return Ok(()),
-        stored => stored.map_err(failure)?,
+        stored => Source::Storage(Box::new(stored.map_err(failure)?)),
     };
     let ends = last_sequences(erased);
     if last_sequences(&stored)

@@ -11,7 +11,7 @@ use contracts::wording::count;
 use journal::{
     Connection as _, format_error_chain,
     generation::{Binding, Location, StorageError},
-    jetstream::{BackupStatus, JetStreamJournal},
+    jetstream::{BackupStatus, ConnectOptions, JetStreamJournal},
     permissions::OPERATOR,
 };
 use tokio::time::{Instant, sleep, timeout};
@@ -25,6 +25,9 @@ const LAG_MS_MAX: u64 = 60_000;
 const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(15);
 const RECHECK_INTERVAL: Duration = Duration::from_millis(250);
 const STORAGE_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// How long the broker and the storage can delay a [`summary`].
+const SUMMARY_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The store of the Debian package's broker.
 const PACKAGED_STORE: &str = "/var/lib/nats";
@@ -59,10 +62,7 @@ pub async fn check(setup: &Setup, broker: &Broker) -> Result<Vec<Finding>, Failu
     };
     let findings = match journal.binding().await {
         Err(error) => unchecked(format_error_chain(&error)),
-        Ok(None) => vec![Finding::warning(
-            "the log has no storage, so it has no continuous backup",
-            "pass `--storage` to `cluster init`, `install` or `up`; it requires nats-server 2.15 or newer",
-        )],
+        Ok(None) => vec![no_storage()],
         Ok(Some(binding)) => {
             let backup = timeout(
                 STORAGE_TIMEOUT,
@@ -79,6 +79,55 @@ pub async fn check(setup: &Setup, broker: &Broker) -> Result<Vec<Finding>, Failu
     };
     journal.close().await;
     Ok(findings)
+}
+
+/// Reports the lag in a few words, without verifying any file or waiting for the backup to catch up.
+pub async fn summary(reader: &ConnectOptions) -> Finding {
+    let reading = async {
+        let journal = JetStreamJournal::connect(reader).await?;
+        let finding = summarize(&journal).await;
+        journal.close().await;
+        anyhow::Ok(finding?)
+    };
+    let cause = match timeout(SUMMARY_TIMEOUT, Box::pin(reading)).await {
+        Ok(Ok(finding)) => return finding,
+        Ok(Err(error)) => format!("{error:#}"),
+        Err(_) => "no response".to_owned(),
+    };
+    Finding::warning(
+        format!("cannot be checked ({cause})"),
+        "see `controlplane backup status`",
+    )
+}
+
+async fn summarize(journal: &JetStreamJournal) -> Result<Finding, StorageError> {
+    let Some(binding) = journal.binding().await? else {
+        return Ok(no_storage());
+    };
+    let location = &binding.settings.location;
+    let backup = match journal.backup_lag().await {
+        Ok(Some(status)) if status.lag_ms <= LAG_MS_MAX => {
+            let lag = match status.lag_ms / 1000 {
+                0 => "current".to_owned(),
+                seconds => format!("{seconds} s behind"),
+            };
+            return Ok(Finding::ok(if binding.is_in_data_directory() {
+                format!("{lag}, but only in the data directory: see `up --storage`")
+            } else {
+                format!("{lag}, in {location}")
+            }));
+        }
+        Err(StorageError::Fenced(reason)) => Backup::Fenced(reason),
+        status => status?.map_or(Backup::Incomplete, Backup::Shipped),
+    };
+    Ok(evaluate(location, &backup))
+}
+
+fn no_storage() -> Finding {
+    Finding::warning(
+        "the log has no storage, so it has no continuous backup",
+        "pass `--storage` to `cluster init`, `install` or `up`; it requires nats-server 2.15 or newer",
+    )
 }
 
 async fn inspect(setup: &Setup, journal: &JetStreamJournal, binding: &Binding) -> Backup {
@@ -124,7 +173,7 @@ pub fn evaluate(location: &Location, backup: &Backup) -> Finding {
             "check its server or disk, its credentials and its key",
         ),
         Backup::Damaged(cause) => Finding::problem(
-            format!("the backup cannot be restored: {cause}"),
+            format!("the newest backup cannot be restored: {cause}"),
             "a projector rewrites recent files within 10 minutes, and when it starts",
         ),
         Backup::Fenced(reason) => Finding::problem_without_advice(reason),
@@ -134,7 +183,7 @@ pub fn evaluate(location: &Location, backup: &Backup) -> Finding {
         ),
         Backup::Shipped(status) if status.lag_ms > LAG_MS_MAX => Finding::problem(
             format!(
-                "the backup in `{location}` is {} s behind, and lacks {}",
+                "the backup in `{location}` is {} s behind, and lacks up to {}",
                 status.lag_ms / 1000,
                 count(status.pending, "event")
             ),

@@ -1,5 +1,7 @@
 //! The findings of `doctor` and their suggested fixes.
 
+use std::fmt;
+
 use serde::Serialize;
 
 /// The result of one check.
@@ -21,6 +23,15 @@ pub enum State {
     Warning,
     /// The state cannot be determined from this machine.
     Unknown,
+}
+
+impl fmt::Display for Finding {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match &self.advice {
+            Some(advice) => write!(f, "{}: {advice}", self.text),
+            None => f.write_str(&self.text),
+        }
+    }
 }
 
 impl Finding {

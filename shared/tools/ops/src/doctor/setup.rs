@@ -27,6 +27,16 @@ pub struct Args {
     services: Vec<String>,
 }
 
+impl From<BrokerArgs> for Args {
+    fn from(broker: BrokerArgs) -> Self {
+        Self {
+            broker,
+            principals: None,
+            services: Vec::new(),
+        }
+    }
+}
+
 pub struct Setup {
     pub context: Option<Context>,
     pub principals: Option<PathBuf>,

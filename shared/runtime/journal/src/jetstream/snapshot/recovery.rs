@@ -1,6 +1,9 @@
 //! Creates the streams of a log from its continuous backup. Only the events that were live go into the broker.
 
-use std::{collections::BTreeMap, io};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    io,
+};
 
 use bytes::Bytes;
 use contracts::{position::StreamId, time::Timestamp};
@@ -26,7 +29,7 @@ use crate::{
     stored::StoredMessage,
 };
 
-/// The newest recovery point of a generation.
+/// A recovery point of a generation.
 pub struct Recovery {
     /// The backup contains every event that was stored before this time.
     pub taken_at: Timestamp,
@@ -35,16 +38,70 @@ pub struct Recovery {
     pub archive: StoredArchive,
     /// All streams, in the order in which to load them.
     pub snapshots: Vec<Snapshot>,
+    /// Present if this is not the newest point. Restoring it then requires the operator's consent.
+    pub loss: Option<Loss>,
     segments: BTreeMap<String, Vec<String>>,
     chunks: BTreeMap<String, Vec<String>>,
+    verified: BTreeSet<String>,
+}
+
+/// What a recovery point lacks, compared with the damaged newest one.
+#[derive(Debug)]
+pub struct Loss {
+    pub damage: StorageError,
+    /// An upper bound, because it includes padding. Absent if the newest point's own file is damaged.
+    pub events_max: Option<u64>,
 }
 
 impl Recovery {
+    /// Opens the newest point, without verifying its files.
     pub async fn open(generation: Generation) -> Result<Self, StorageError> {
-        let incomplete = || StorageError::NoBackup(generation.location().into());
         let point = RecoveryPoint::newest(&generation, None)
             .await?
-            .ok_or_else(incomplete)?;
+            .ok_or_else(|| StorageError::NoBackup(generation.location().into()))?;
+        Self::of(generation, &point).await
+    }
+
+    /// Opens the newest point whose files are intact, apart from its [`Self::archive`], which is not read. Neither are
+    /// the files that were verified for an `earlier` result.
+    pub async fn newest_intact(
+        generation: Generation,
+        earlier: Option<&Self>,
+    ) -> Result<Self, StorageError> {
+        let mut verified = earlier
+            .filter(|it| it.archive.generation.binding() == generation.binding())
+            .map(|it| it.verified.clone())
+            .unwrap_or_default();
+        let mut first_damage = None;
+        let mut newest = None;
+        for number in RecoveryPoint::numbers(&generation).await?.into_iter().rev() {
+            let attempt = async {
+                let point = RecoveryPoint::read(&generation, number).await?;
+                if first_damage.is_none() {
+                    newest = Some(point.clone());
+                }
+                let recovery = Self::of(generation.clone(), &point).await?;
+                recovery.verify(&mut verified).await?;
+                Ok::<_, StorageError>((recovery, point))
+            };
+            match attempt.await {
+                Ok((mut recovery, point)) => {
+                    recovery.verified = verified;
+                    recovery.loss = first_damage.map(|damage| Loss {
+                        damage,
+                        events_max: newest.map(|it| it.messages_after(&point)),
+                    });
+                    return Ok(recovery);
+                }
+                Err(error) if error.is_damage() => first_damage = first_damage.or(Some(error)),
+                Err(error) => return Err(error),
+            }
+        }
+        Err(first_damage.unwrap_or_else(|| StorageError::NoBackup(generation.location().into())))
+    }
+
+    async fn of(generation: Generation, point: &RecoveryPoint) -> Result<Self, StorageError> {
+        let incomplete = || StorageError::NoBackup(generation.location().into());
         let size = WindowSize::try_new(point.window).ok_or_else(incomplete)?;
         let count = u8::try_from(point.streams.len().saturating_sub(1)).ok();
         let stream_count = count
@@ -64,6 +121,8 @@ impl Recovery {
             snapshots: Vec::new(),
             segments: BTreeMap::new(),
             chunks: BTreeMap::new(),
+            loss: None,
+            verified: BTreeSet::new(),
         };
         for SavedStream {
             mut snapshot,
@@ -94,17 +153,22 @@ impl Recovery {
         Ok(recovery)
     }
 
-    /// Reads every file that a restore needs.
-    pub async fn verify(&self) -> Result<(), StorageError> {
+    /// Reads the files that are loaded into the broker, unless they are among the `verified` ones.
+    async fn verify(&self, verified: &mut BTreeSet<String>) -> Result<(), StorageError> {
         let generation = &self.archive.generation;
-        generation.saved_settings().await?;
         for name in self.chunks.values().flatten() {
-            generation.read::<Bytes>(name).await?;
+            if !verified.contains(name) {
+                generation.read::<Bytes>(name).await?;
+                verified.insert(name.clone());
+            }
         }
         for name in self.segments.values().flatten() {
-            generation.verify_segment(name).await?;
+            if !verified.contains(name) {
+                generation.verify_segment(name).await?;
+                verified.insert(name.clone());
+            }
         }
-        self.archive.verify().await
+        Ok(())
     }
 
     /// Returns when the catalog's first event was stored.

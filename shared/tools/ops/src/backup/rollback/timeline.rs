@@ -49,10 +49,22 @@ impl Timeline {
                 "cannot read the catalog up to sequence {end}"
             );
             for entry in entries {
+                let sequence = entry.position.sequence;
+                // An erased schedule stays disabled.
+                if let Some(stub) = entry.stub()
+                    && timeline
+                        .latest
+                        .apply_stub(sequence, &stub.subject.aggregate)
+                {
+                    if !is_later {
+                        let _ = timeline.then.apply_stub(sequence, &stub.subject.aggregate);
+                    }
+                    continue;
+                }
                 let recorded = entry.recorded?;
                 // The writers' clocks can differ, so the first later event divides the stream.
                 is_later |= recorded.time() > at;
-                timeline.apply(entry.position.sequence, &recorded, is_later);
+                timeline.apply(sequence, &recorded, is_later);
             }
         }
         Ok(timeline)
