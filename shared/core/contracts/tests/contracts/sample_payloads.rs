@@ -671,7 +671,7 @@ fn erasure(event: EventName) -> Value {
         }),
         _ => json!({
             "basis": "request", "fulfilled": ["message:7"], "erasedBy": "ada", "reason": "Request 12",
-            "executions": 2, "tasks": 1, "tombstones": 3, "messages": [7],
+            "executions": 2, "tasks": 1, "schedules": ["nightly"], "tombstones": 4, "messages": [7], "deleteBy": AT,
             "oldest": "controlPlane.acme.task.25.id", "signer": "control-plane+00000000+key", "erasedAt": AT,
         }),
     }

@@ -18,7 +18,8 @@ const RESTARTS_MAX: u32 = 4;
 
 #[derive(Debug, thiserror::Error)]
 #[error(
-    "data was erased while the log was being read, so the result is incomplete: run the command again"
+    "data was erased while the log was being read, so the result is incomplete: try again, with `--output` for an \
+     export or a report"
 )]
 pub struct Interrupted;
 
