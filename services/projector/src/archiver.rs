@@ -28,7 +28,7 @@ use tokio::{
     time::{Instant, sleep_until},
 };
 
-use crate::{backup, history::FORKED, store};
+use crate::{backup, eraser::Eraser, history::FORKED, store};
 
 /// The interval for rechecking a consumer that blocks a purge. Polling is needed because the archiver is not
 /// notified of acknowledgments.
@@ -115,6 +115,7 @@ pub async fn run(
     host: Arc<Host>,
     options: Option<(ConnectOptions, LiveWindow)>,
     positions: watch::Receiver<Positions>,
+    eraser: Eraser,
 ) {
     let Some((options, live)) = options else {
         tracing::warn!(
@@ -130,6 +131,7 @@ pub async fn run(
     let archiving = async {
         tokio::select! {
             () = follow(&host, &archiver, live, positions.clone()).boxed() => {}
+            () = eraser.run(&archiver).boxed() => {}
             never = store::watch(&host, &archiver) => match never {},
             () = host.shutdown.cancelled() => {}
         }

@@ -3,11 +3,8 @@
 
 use client::failure::Failure;
 use contracts::ids::WorkspaceId;
-use journal::{
-    inbox::{InboxRejection, sender},
-    jetstream::RejectionReader,
-};
-use ops::log::{connection_error, reader_options};
+use journal::inbox::{InboxRejection, sender};
+use ops::log::{connect, reader_options};
 use serde_json::{Value, json};
 use terminal::{
     screen::{Screen, sanitize_text, truncate_text},
@@ -41,10 +38,10 @@ pub async fn run(command: Command, global: &GlobalArgs) -> Result<(), Failure> {
     } = command;
     let context = global.context()?;
     let workspace = workspace.unwrap_or_else(|| context.workspace.clone());
-    let reader = RejectionReader::open(&reader_options(&context)?)
-        .await
-        .map_err(connection_error)?;
-    let found = reader.list(&workspace, after, usize::from(limit)).await;
+    let reader = connect(&reader_options(&context)?).await?;
+    let found = reader
+        .rejections(&workspace, after, usize::from(limit))
+        .await;
     let found = found.map_err(|error| Failure::unreachable("cannot read the inbox", error))?;
     reader.close().await;
     print_rejections(global.screen(), &found);

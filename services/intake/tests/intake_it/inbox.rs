@@ -9,7 +9,7 @@ use domain::execution::{
 };
 use edge::config::names;
 use journal::{
-    history::ReadConsistency, inbox::InboxRejection, jetstream::RejectionReader,
+    Streams as _, history::ReadConsistency, inbox::InboxRejection, jetstream::JetStreamJournal,
     permissions::CALLER_INBOX_PREFIX,
 };
 use serde_json::json;
@@ -55,9 +55,9 @@ pub async fn received(world: &World, id: &str) {
 
 pub async fn rejections(world: &World) -> Vec<InboxRejection> {
     let options = options_of(world.broker.as_ref().unwrap(), "operator");
-    let reader = RejectionReader::open(&options).await.unwrap();
+    let reader = JetStreamJournal::connect(&options).await.unwrap();
     let workspace = WORKSPACE.parse().unwrap();
-    let found = reader.list(&workspace, 0, 100).await.unwrap();
+    let found = reader.rejections(&workspace, 0, 100).await.unwrap();
     found.into_iter().map(|(_, rejection)| rejection).collect()
 }
 

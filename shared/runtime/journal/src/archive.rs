@@ -129,6 +129,14 @@ impl LiveWindow {
         Ok(Self { events, age })
     }
 
+    /// Returns the rule for events that share a block with erased ones.
+    pub(crate) fn shortest(self) -> Self {
+        Self {
+            events: 1,
+            age: self.age.min(LIVE_AGE_MIN),
+        }
+    }
+
     pub fn events(self) -> u64 {
         self.events
     }

@@ -204,6 +204,7 @@ fn render_user(text: &mut String, user: &User) {
         publish,
         deny_publish: denied_subjects,
         subscribe,
+        deny_subscribe,
         allow_responses,
     } = &user.permissions;
     let _ = write!(
@@ -214,7 +215,7 @@ fn render_user(text: &mut String, user: &User) {
     );
     let verbs = [
         ("publish", publish, denied_subjects.as_slice()),
-        ("subscribe", subscribe, &[]),
+        ("subscribe", subscribe, deny_subscribe.as_slice()),
     ];
     for (verb, allowed, denied) in verbs {
         // An empty allow list would allow everything.

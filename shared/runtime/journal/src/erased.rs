@@ -14,10 +14,13 @@ use contracts::{
 };
 
 use crate::stored::{Entry, Raw, Unreadable};
-pub use crate::stub::Stub;
+pub use crate::{
+    hidden::{HIDDEN_MAX, Hidden, PendingErasure},
+    stub::Stub,
+};
 
 /// The only header of a stub. Its value is the hash of the erased event.
-const HASH_HEADER: &str = "cp-erased";
+pub(crate) const HASH_HEADER: &str = "cp-erased";
 
 /// The changes that one erasure makes to the streams.
 #[derive(Clone)]
@@ -48,13 +51,14 @@ impl Raw {
     /// Returns the stub for this event. `tombstone` is the signed note of its history.
     #[must_use]
     pub fn erased(&self, tombstone: &Bytes) -> Self {
-        let is_first = self
-            .subject
-            .parse::<Subject>()
-            .is_ok_and(|it| it.version == 1);
+        Self::new_stub(self.subject.clone(), self.hash(), tombstone)
+    }
+
+    pub fn new_stub(subject: String, hash: Digest, tombstone: &Bytes) -> Self {
+        let is_first = subject.parse::<Subject>().is_ok_and(|it| it.version == 1);
         Self {
-            subject: self.subject.clone(),
-            headers: vec![(HASH_HEADER.to_owned(), self.hash().to_string())],
+            subject,
+            headers: vec![(HASH_HEADER.to_owned(), hash.to_string())],
             payload: if is_first {
                 tombstone.clone()
             } else {

@@ -1,14 +1,16 @@
 //! A *generation* is one log's folder in the storage: its archive and its continuous backup
 //! (`shared/docs/internals/event-log.md`, "Storage").
 //!
-//! Generations share no files. A restore, an erasure or a new key copies the archive to a new one, so the original
+//! Generations share no files. A restore, an offline erasure or a new key copies the archive to a new one, so the original
 //! stays valid until the broker refers to the copy, and a replaced installation cannot damage its successor.
 //!
 //! * `binding`: finds, fences and deletes generations
 //! * `segments`: reads and writes events and large payloads; `copy`: copies them to another generation
+//! * `erasures`: the tombstones that have yet to be written into the segments
 
 mod binding;
 mod copy;
+mod erasures;
 mod error;
 mod segments;
 
@@ -203,6 +205,11 @@ impl Generation {
 
     pub(crate) async fn delete(&self, name: &str) -> Result<(), StorageError> {
         Ok(self.storage.delete(&self.path(name)).await?)
+    }
+
+    /// See [`Storage::prune`].
+    pub(crate) async fn prune(&self, prefix: &str) -> Result<(), StorageError> {
+        Ok(self.storage.prune(&self.path(prefix)).await?)
     }
 
     pub(crate) fn location(&self) -> Location {

@@ -10,7 +10,7 @@
 //! * `follow`, `consume`, `push_consumer`: stream readers and durable consumers
 //! * `archiver`: archives and purges old events; `servers`: server disk usage and versions
 //! * `tier`: whether the log has a storage; `storage_admin`: gives it one; `index`, `segments`: find and read events there
-//! * `shipper`, `recovery_point`, `cleaner`: the continuous backup
+//! * `shipper`, `recovery_point`, `cleaner`: the continuous backup; `erasure`: hides and deletes erased data
 //! * `inbox`: messages published for intake; `snapshot`: stream backups in files
 //! * `serve`, `external`, `worker_connections`: requests between services, callers and workers
 //! * `scheduled_timers`: scheduled timers; `legacy_budgets`: budget totals stored by older versions
@@ -30,6 +30,7 @@ mod cleaner;
 mod connect;
 mod consume;
 mod direct;
+mod erasure;
 mod external;
 mod fetch;
 mod follow;
@@ -94,9 +95,10 @@ pub use self::{
     archiver::{ArchiveProgress, Archiver, VerifiedRange, sealing::WindowSealer},
     cleaner::Cleaner,
     connect::{ConnectError, SettingMismatch},
+    erasure::{Freeze, Sweeper},
     group::{CommitGuard as CommitTurn, CommitOutcome},
     group_client::{GroupAppendOutcome, GroupCommitClient},
-    inbox::{ConnectionLosses, Inbox, RejectionReader, UnparsableMessage},
+    inbox::{ConnectionLosses, Inbox, UnparsableMessage},
     inspect::{BrokerInspector, UserAccess},
     journal::{JetStreamJournal, StreamSize},
     options::ConnectOptions,
@@ -165,14 +167,20 @@ impl Connection for JetStreamJournal {
     }
 
     async fn await_backup(&self, limit: std::time::Duration) -> Option<bool> {
-        if !self.tier.is_bucket() {
-            return None;
+        match tokio::time::timeout(limit, self.tier.may_outlast_broker()).await {
+            Ok(true) => {}
+            Ok(false) => return None,
+            Err(_) => return Some(false),
         }
         let request = || {
             self.link
                 .call_within(limit, crate::request::BACKUP_SUBJECT, Bytes::new())
         };
         Some(with_retries(limit, request).await.is_ok())
+    }
+
+    async fn hidden(&self) -> Result<crate::erased::Hidden, Unavailable> {
+        self.confirmed_hidden().await
     }
 
     async fn close(&self) {
@@ -262,7 +270,8 @@ impl Streams for JetStreamJournal {
         after: u64,
         max: usize,
     ) -> Result<Vec<(u64, crate::inbox::InboxRejection)>, Unavailable> {
-        inbox::rejections(&self.link, workspace, after, max).await
+        let hidden = self.confirmed_hidden().await?;
+        inbox::rejections(&self.link, &hidden, workspace, after, max).await
     }
 
     fn stream_count(&self) -> StreamCount {

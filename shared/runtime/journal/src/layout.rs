@@ -98,6 +98,26 @@ impl StreamCount {
         Shard::all().find(holds)
     }
 
+    /// Returns the subject of an execution stream's padding. No consumer receives its event type.
+    pub(crate) fn padding_subject(self, stream: StreamId) -> String {
+        assert_ne!(stream, StreamId::Catalogue, "the catalog is never padded");
+        let mut number = 0_u32;
+        loop {
+            let id = format!("padding-{number}");
+            // The shard depends only on the ID.
+            let shard = AggregateId::incident(WorkspaceId::global(), &id).shard();
+            if StreamId::Log(self.index_of(shard)) == stream {
+                let event = EventName::TaskDeclared;
+                return format!(
+                    "{ROOT}.{}.{}.{shard}.{id}.2.{event}",
+                    WorkspaceId::global(),
+                    event.aggregate().as_str()
+                );
+            }
+            number += 1;
+        }
+    }
+
     fn index_of(self, shard: Shard) -> u8 {
         shard.index() / (SHARDS / self.0)
     }

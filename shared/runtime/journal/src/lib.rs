@@ -7,7 +7,7 @@
 //!
 //! * [`append`], [`history`], [`stored`]: writing events, loading aggregates and reading the log
 //! * [`delivery`], [`tail`]: durable consumption with acknowledgments, and live tailing without them
-//! * [`erased`], `stub`: the stubs that replace erased events
+//! * [`erased`], `stub`: the stubs that replace erased events; `hidden`: erased events whose bytes still exist
 //! * [`archive`]: long-term storage for events purged from the streams, read through the same interface
 //! * [`generation`]: the archive and the continuous backup in a directory or a bucket
 //! * [`timer`], [`object`], [`request`]: timers, large payloads and request-reply
@@ -29,6 +29,7 @@ pub mod delivery;
 pub mod erased;
 pub mod generation;
 pub mod health;
+mod hidden;
 pub mod history;
 pub mod inbox;
 pub mod jetstream;
@@ -131,9 +132,14 @@ pub trait Connection: Send + Sync {
     }
 
     /// Waits until the backup has every stored event, and returns whether that happened in time. Returns `None` at once
-    /// unless the storage is a bucket, because only that is known to outlast the machine.
+    /// if there is no storage, or if it is in `up`'s data directory and would be lost with the broker.
     async fn await_backup(&self, _limit: std::time::Duration) -> Option<bool> {
         None
+    }
+
+    /// Returns the erasures whose bytes still exist. That includes every such record that the caller has read.
+    async fn hidden(&self) -> Result<erased::Hidden, Unavailable> {
+        Ok(erased::Hidden::default())
     }
 
     /// Flushes buffered messages and closes the connection.

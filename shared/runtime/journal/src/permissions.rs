@@ -72,6 +72,7 @@ pub struct Permissions {
     /// Denied subjects, which override `publish`.
     pub deny_publish: Vec<String>,
     pub subscribe: Vec<String>,
+    pub deny_subscribe: Vec<String>,
     /// Whether the user may respond to the requests that it receives, on any reply subject.
     pub allow_responses: bool,
 }
@@ -97,6 +98,9 @@ pub const HEALTH_QUERY: &str = "$SYS.REQ.SERVER.PING.HEALTHZ";
 /// The broker's prefix for cross-account reply subjects. Users cannot specify such a reply subject themselves, so
 /// the prefix proves that a request came from another account.
 pub const CROSS_ACCOUNT_PREFIX: &str = "_R_.";
+
+/// The services that wait for the backup before an unrepeatable call.
+const BACKUP_CLIENTS: [Service; 2] = [Service::Executor, Service::Intake];
 
 /// The user for operator tools.
 pub const OPERATOR: &str = "operator";
@@ -196,13 +200,15 @@ pub fn for_service(
             format!("$JS.API.DIRECT.GET.{LEGACY_BUDGETS}"),
         ]);
     }
+    if BACKUP_CLIENTS.contains(&service) {
+        publish.push(BACKUP_SUBJECT.to_owned());
+    }
     if writes_large_payloads(service) {
         publish.push("cp.object.>".to_owned());
     }
     match service {
         Service::Executor => {
             publish.push("cp.skill.>".to_owned());
-            publish.push(BACKUP_SUBJECT.to_owned());
             subscribe.push(format!("{TURNS_ROOT}.>"));
         }
         // These services also write to executions, so they may request that the executor pause its appends.
@@ -216,7 +222,7 @@ pub fn for_service(
         publish,
         deny_publish: denied,
         subscribe,
-        allow_responses: false,
+        ..Permissions::default()
     }
 }
 
@@ -379,7 +385,7 @@ pub fn reader(streams: StreamCount) -> Permissions {
         publish,
         deny_publish: denied_consumer_subjects(None),
         subscribe: vec![format!("{}.>", inbox_prefix(OPERATOR))],
-        allow_responses: false,
+        ..Permissions::default()
     }
 }
 
@@ -393,10 +399,13 @@ pub fn archiver(user: &str, streams: StreamCount) -> Permissions {
     // Needed for the continuous backup, and to remove what has moved to the storage.
     publish.extend(SNAPSHOT_SUBJECTS.map(str::to_owned));
     publish.extend([ARCHIVE, OBJECTS].map(|stream| format!("$JS.API.STREAM.PURGE.{stream}")));
+    // Needed to delete erased data, and to put back the objects that shared a block with it.
+    publish.extend(["GET", "DELETE"].map(|it| format!("$JS.API.STREAM.MSG.{it}.{REJECTED}")));
+    publish.push("cp.object.>".to_owned());
     // Needed to find the running services before the storage changes.
     publish.push(CONNECTIONS_QUERY.to_owned());
-    // Needed to confirm a backup to an executor. The replies of workers have more tokens.
-    publish.push(format!("{}.*.*", inbox_prefix(Service::Executor.as_str())));
+    // Needed to confirm a backup. The replies of workers have more tokens.
+    publish.extend(BACKUP_CLIENTS.map(|it| format!("{}.*.*", inbox_prefix(it.as_str()))));
     // Needed to read storage usage and its limit.
     publish.push("$JS.API.INFO".to_owned());
     publish.extend([SERVERS_QUERY, HEALTH_QUERY].map(str::to_owned));
@@ -404,6 +413,7 @@ pub fn archiver(user: &str, streams: StreamCount) -> Permissions {
         if matches!(id, StreamId::Log(_)) {
             let stream = id.name();
             publish.push(format!("$JS.API.STREAM.PURGE.{stream}"));
+            publish.push(streams.padding_subject(id));
         }
     }
     Permissions {
@@ -413,7 +423,7 @@ pub fn archiver(user: &str, streams: StreamCount) -> Permissions {
             format!("{}.>", inbox_prefix(user)),
             BACKUP_SUBJECT.to_owned(),
         ],
-        allow_responses: false,
+        ..Permissions::default()
     }
 }
 
@@ -424,8 +434,12 @@ pub fn events_reader(workspace: Option<&WorkspaceId>) -> Permissions {
         Some(workspace) => format!("{REPUBLISHED_ROOT}.{workspace}.>"),
         None => format!("{REPUBLISHED_ROOT}.>"),
     };
+    // The global workspace has no tasks, only the padding of erasures.
+    let padding = format!("{REPUBLISHED_ROOT}.{}.task.>", WorkspaceId::GLOBAL);
+    let includes_padding = workspace.is_none_or(WorkspaceId::is_global);
     Permissions {
         subscribe: vec![subject],
+        deny_subscribe: Vec::from_iter(includes_padding.then_some(padding)),
         ..Permissions::default()
     }
 }
@@ -499,11 +513,14 @@ fn log_streams(streams: StreamCount) -> impl Iterator<Item = String> {
 }
 
 fn writes_large_payloads(service: Service) -> bool {
-    // These two events are always small. Any other event may carry a document of any size.
+    // These events are always small. Any other event may carry a document of any size.
     service.writable_events().any(|event| {
         !matches!(
             event,
-            EventName::IncidentRaised | EventName::NoticesReported
+            EventName::IncidentRaised
+                | EventName::NoticesReported
+                | EventName::ErasureRecorded
+                | EventName::ErasureCompleted
         )
     })
 }

@@ -11,6 +11,7 @@ use std::{
         DirBuilderExt as _, FileExt as _, MetadataExt as _, PermissionsExt as _, fchown, lchown,
     },
     path::{Path, PathBuf},
+    time::Duration,
 };
 
 use bytes::Bytes;
@@ -22,6 +23,9 @@ use crate::{
 };
 
 const STAGING_PREFIX: &str = ".staging-";
+
+/// The time without a change after which a staged file belongs to an interrupted write.
+const ABANDONED_AFTER: Duration = Duration::from_mins(1);
 
 /// A call to a hung file system cannot be cancelled. Without a limit, retries would occupy every blocking thread.
 static THREADS: Semaphore = Semaphore::const_new(32);
@@ -100,6 +104,31 @@ impl Directory {
             sync_parent(&file)
         });
         if_present(deletion.await).map(drop)
+    }
+
+    pub async fn prune(&self, prefix: &str) -> io::Result<()> {
+        let folder = self
+            .root
+            .join(prefix.rsplit_once('/').map_or("", |(folder, _)| folder));
+        let mut staged = entries(folder.clone()).await?.files;
+        staged.retain(|it| it.starts_with(STAGING_PREFIX));
+        for name in staged {
+            let file = folder.join(name);
+            let deletion = blocking(0, move || {
+                if file
+                    .metadata()?
+                    .modified()?
+                    .elapsed()
+                    .is_ok_and(|it| it > ABANDONED_AFTER)
+                {
+                    fs::remove_file(&file)?;
+                    sync_parent(&file)?;
+                }
+                Ok(())
+            });
+            if_present(deletion.await)?;
+        }
+        Ok(())
     }
 
     pub async fn destroy(&self, folder: &str) -> io::Result<()> {

@@ -110,6 +110,17 @@ impl Storage {
             .map_err(|error| self.failure("delete all versions of", folder, &error))
     }
 
+    /// Deletes what remains of replaced, deleted and partly written files. `prefix` is a file, or a folder and a slash.
+    pub async fn prune(&self, prefix: &str) -> Result<(), Error> {
+        let request = match &self.backend {
+            Backend::Directory(directory) => directory.prune(prefix).boxed(),
+            Backend::Bucket(bucket) => bucket.prune(prefix).boxed(),
+        };
+        request
+            .await
+            .map_err(|error| self.failure("delete earlier versions of", prefix, &error))
+    }
+
     async fn write(&self, name: &str, content: Bytes, existing: Existing) -> Result<bool, Error> {
         let request = match &self.backend {
             Backend::Directory(directory) => directory.write(name, content, existing).boxed(),
@@ -190,6 +201,23 @@ mod tests {
         }
         storage.put("a", "third".into()).await.unwrap();
         assert_eq!(storage.get("a").await.unwrap().unwrap(), "third");
+    }
+
+    #[tokio::test]
+    async fn pruning_deletes_only_abandoned_writes() {
+        let scratch = tempfile::tempdir().unwrap();
+        let storage = open(scratch.path());
+        storage.put("g/a", "1".into()).await.unwrap();
+        let files = ["g/a", "g/.staging-old", "g/.staging-new"].map(|it| scratch.path().join(it));
+        for old in &files[..2] {
+            fs::File::create(old)
+                .unwrap()
+                .set_modified(std::time::UNIX_EPOCH)
+                .unwrap();
+        }
+        fs::write(&files[2], "1").unwrap();
+        storage.prune("g/a").await.unwrap();
+        assert_eq!(files.map(|it| it.exists()), [true, false, true]);
     }
 
     #[tokio::test]

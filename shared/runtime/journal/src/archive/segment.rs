@@ -101,13 +101,38 @@ pub(crate) fn encode_segment(
     name: &str,
     messages: &[StoredMessage],
 ) -> Result<Bytes, storage::Error> {
+    encode_blocks(cipher, name, into_blocks(messages))
+}
+
+/// Like [`encode_segment`], but puts each message in the block that `layout` has for its sequence.
+pub(crate) fn reencode_segment(
+    cipher: &Cipher,
+    name: &str,
+    messages: &[StoredMessage],
+    layout: &Contents,
+) -> Result<Bytes, storage::Error> {
+    let mut blocks: BTreeMap<_, Vec<_>> = BTreeMap::new();
+    for message in into_blocks(messages).into_iter().flatten() {
+        blocks
+            .entry(layout.block_of(message.sequence))
+            .or_default()
+            .push(message);
+    }
+    encode_blocks(cipher, name, blocks.into_values().collect())
+}
+
+fn encode_blocks(
+    cipher: &Cipher,
+    name: &str,
+    divided: Vec<Vec<&StoredMessage>>,
+) -> Result<Bytes, storage::Error> {
     let mut contents = Contents {
-        first: messages.first().map_or(0, |it| it.sequence),
+        first: divided.iter().flatten().next().map_or(0, |it| it.sequence),
         ..Contents::default()
     };
     let mut blocks = BTreeMap::new();
     let mut body = Vec::new();
-    for (block, members) in into_blocks(messages).into_iter().enumerate() {
+    for (block, members) in divided.into_iter().enumerate() {
         for message in &members {
             contents.add(message, block);
             blocks.insert(message.sequence, block);

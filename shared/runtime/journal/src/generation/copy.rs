@@ -17,6 +17,7 @@ pub struct StoredArchive {
 
 impl StoredArchive {
     pub async fn verify(&self) -> Result<(), StorageError> {
+        self.generation.erasures().await?;
         for (&stream, &count) in &self.windows {
             for index in 0..count {
                 self.generation
@@ -33,10 +34,35 @@ impl StoredArchive {
         target: &Generation,
         redaction: Option<&Redaction>,
     ) -> Result<(), StorageError> {
+        let erasures = self.generation.erasures().await?;
+        for erasure in &erasures {
+            target.write_erasure(erasure).await?;
+        }
         for (&stream, &count) in &self.windows {
             for index in 0..count {
                 self.copy_window(&window_file(stream, index), target, redaction)
                     .await?;
+            }
+        }
+        if !erasures.is_empty() {
+            self.copy_live_objects(target, redaction).await?;
+        }
+        Ok(())
+    }
+
+    /// While erased data is being deleted, the broker can lack the large payloads of live events.
+    async fn copy_live_objects(
+        &self,
+        target: &Generation,
+        redaction: Option<&Redaction>,
+    ) -> Result<(), StorageError> {
+        let copied = BTreeSet::from_iter(target.objects().await?);
+        for digest in self.generation.objects().await? {
+            if !copied.contains(&digest)
+                && redaction.is_none_or(|it| it.objects.contains(&digest))
+                && let Some(bytes) = self.generation.object(&digest).await?
+            {
+                target.write_object(&digest, &bytes).await?;
             }
         }
         Ok(())

@@ -14,7 +14,7 @@ use tokio::task::spawn_blocking;
 
 use super::{Generation, error::StorageError};
 use crate::{
-    archive::segment::{Contents, decode_block, decode_segment, encode_segment},
+    archive::segment::{Contents, decode_block, decode_segment, encode_segment, reencode_segment},
     stored::StoredMessage,
 };
 
@@ -24,11 +24,13 @@ const FIRST_READ_BYTES: u64 = 64 * 1024;
 /// The number of cached tables and of cached blocks. Each takes about 250 KB.
 const CACHED_MAX: usize = 32;
 
+const OBJECTS: &str = "objects";
+
 type Block = Arc<Vec<StoredMessage>>;
 
 pub(super) struct Cache {
     contents: Mutex<LruCache<String, Arc<Contents>>>,
-    blocks: Mutex<LruCache<(String, u64), Block>>,
+    blocks: Mutex<LruCache<(String, usize, u64), Block>>,
 }
 
 impl Default for Cache {
@@ -45,7 +47,7 @@ pub(crate) fn window_file(stream: StreamId, index: u64) -> String {
 }
 
 fn object_file(digest: &Digest) -> String {
-    format!("objects/{digest}")
+    format!("{OBJECTS}/{digest}")
 }
 
 impl Generation {
@@ -57,6 +59,23 @@ impl Generation {
         let bytes = self
             .offload(name, move |cipher, name| {
                 encode_segment(cipher, name, &messages)
+            })
+            .await?;
+        self.storage.put(&self.path(name), bytes).await?;
+        lock(&self.cache.contents).remove(name);
+        Ok(())
+    }
+
+    /// Replaces the content of a segment's messages. Each stays in its block, which readers may have looked up.
+    pub(crate) async fn rewrite_segment(
+        &self,
+        name: &str,
+        messages: Vec<StoredMessage>,
+    ) -> Result<(), StorageError> {
+        let layout = self.contents(name).await?;
+        let bytes = self
+            .offload(name, move |cipher, name| {
+                reencode_segment(cipher, name, &messages, &layout)
             })
             .await?;
         self.storage.put(&self.path(name), bytes).await?;
@@ -105,21 +124,30 @@ impl Generation {
     }
 
     pub(crate) async fn block(&self, name: &str, block: usize) -> Result<Block, StorageError> {
+        match self.block_at_known_offset(name, block).await {
+            Err(StorageError::Corrupt { .. }) => {
+                // Another process may have written the segment again, with other offsets.
+                lock(&self.cache.contents).remove(name);
+                self.block_at_known_offset(name, block).await
+            }
+            read => read,
+        }
+    }
+
+    async fn block_at_known_offset(&self, name: &str, block: usize) -> Result<Block, StorageError> {
         let range = self
             .contents(name)
             .await?
             .range_of(block)
             .ok_or_else(|| self.corrupt(name))?;
-        let key = (name.to_owned(), range.start);
+        let key = (name.to_owned(), block, range.start);
         if let Some(cached) = lock(&self.cache.blocks).get(&key) {
             return Ok(Arc::clone(cached));
         }
         let bytes = self.range(name, range).await?;
-        let Some(messages) = decode_block(&self.cipher, name, block, &bytes).map(Arc::new) else {
-            // Another process may have written the segment again, with other offsets.
-            lock(&self.cache.contents).remove(name);
-            return Err(self.corrupt(name));
-        };
+        let messages = Arc::new(
+            decode_block(&self.cipher, name, block, &bytes).ok_or_else(|| self.corrupt(name))?,
+        );
         lock(&self.cache.blocks).insert(key, Arc::clone(&messages));
         Ok(messages)
     }
@@ -130,6 +158,17 @@ impl Generation {
         bytes: &Bytes,
     ) -> Result<(), StorageError> {
         self.write(&object_file(digest), bytes).await
+    }
+
+    pub(crate) async fn destroy_object(&self, digest: &Digest) -> Result<(), StorageError> {
+        let name = object_file(digest);
+        self.delete(&name).await?;
+        self.prune(&name).await
+    }
+
+    pub(crate) async fn objects(&self) -> Result<Vec<Digest>, StorageError> {
+        let names = self.list(OBJECTS).await?;
+        Ok(names.iter().filter_map(|it| it.parse().ok()).collect())
     }
 
     pub(crate) async fn has_object(&self, digest: &Digest) -> Result<bool, StorageError> {

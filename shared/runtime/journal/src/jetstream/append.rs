@@ -55,6 +55,10 @@ impl JetStreamJournal {
         until: Option<Instant>,
     ) -> Result<usize, AppendAllError> {
         let batch_start = AppendStart::now(&self.link);
+        if let [first, _, ..] = envelopes {
+            let checked = self.check_writable(&first.subject.text()).await;
+            checked.map_err(|source| AppendAllError { stored: 0, source })?;
+        }
         let mut ungrouped = match self.append_batch(envelopes, batch_start, until).await {
             BatchOutcome::Stored => return Ok(envelopes.len()),
             BatchOutcome::Unknown(joined) => Some((batch_start, joined)),
@@ -167,6 +171,7 @@ impl JetStreamJournal {
                 source,
             })?;
         }
+        self.check_writable(&subject).await?;
         let stream = self.count.stream_of(&envelope.subject.aggregate);
         let mut last = CallError::Timeout;
         let attempt = async {

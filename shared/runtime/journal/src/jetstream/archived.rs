@@ -291,7 +291,7 @@ impl JetStreamJournal {
             check_head(after, last).map_err(corrupt)?;
             return Ok(ArchivedPage::AtEnd);
         }
-        let events = decode_entries(entries)?;
+        let events = self.decode_history(entries)?;
         let checked = check_after(after, events.iter().map(|(_, event)| event));
         checked.map_err(corrupt)?;
         // More events may be in the live stream. The next page will return them.
@@ -340,7 +340,10 @@ pub(super) fn merge_history(
     let mut all = archived;
     for (sequence, raw) in live {
         let version = version_of(&raw.subject).unwrap_or(0);
-        if all.get(&sequence).is_some_and(|known| *known != raw) {
+        if all
+            .get(&sequence)
+            .is_some_and(|known| *known != raw && known.stored_hash() != raw.stored_hash())
+        {
             return Err(HistoryError::Forked { version });
         }
         all.insert(sequence, raw);

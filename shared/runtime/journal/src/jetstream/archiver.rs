@@ -1,6 +1,7 @@
 //! Writes the archive and purges archived events from the streams. Every stage is idempotent and may run
 //! concurrently in several archivers, because a repeated write finds identical data already stored.
 
+mod consumers;
 mod migration;
 pub mod sealing;
 mod storing;
@@ -39,7 +40,9 @@ use crate::{
 /// Archives the events of one log and purges them from its streams.
 pub struct Archiver {
     pub(super) journal: JetStreamJournal,
-    live: LiveWindow,
+    pub(super) live: LiveWindow,
+    /// The sequences through which an erasure is waiting for a purge.
+    expedited: Mutex<BTreeMap<StreamId, u64>>,
     /// The durable consumers that must acknowledge an event before it is purged.
     consumers: Vec<String>,
     /// The stream reader left open after the previous archive window, reused for the next window.
@@ -138,6 +141,7 @@ impl Archiver {
             journal: JetStreamJournal::connect(options).await?,
             live,
             consumers,
+            expedited: Mutex::default(),
             reader: Mutex::default(),
             sealed: Mutex::default(),
             migrating: tokio::sync::Mutex::default(),
@@ -232,6 +236,11 @@ impl Archiver {
         self.journal.window.window(index).last + EARLY_PURGE_EVENTS
     }
 
+    /// Makes the windows through a sequence due at the minimum age.
+    pub(super) fn expedite(&self, stream: StreamId, through: u64) {
+        lock(&self.expedited).insert(stream, through);
+    }
+
     /// Returns whether window `index` is old enough to archive and purge, or how long to wait. `last` is the last
     /// sequence of the stream.
     pub async fn due(
@@ -241,11 +250,19 @@ impl Archiver {
         last: u64,
     ) -> Result<SealDue, ArchiveError> {
         let window = self.journal.window.window(index);
-        let needed = window.last + self.live.events();
+        let is_expedited = lock(&self.expedited)
+            .get(&stream)
+            .is_some_and(|it| window.last <= *it);
+        let live = if is_expedited {
+            self.live.shortest()
+        } else {
+            self.live
+        };
+        let needed = window.last + live.events();
         if last < needed {
             return Ok(SealDue::AfterEvents(needed - last));
         }
-        let min_age = self.live.retention_age(last - window.last);
+        let min_age = live.retention_age(last - window.last);
         if min_age.is_zero() {
             return Ok(SealDue::Now);
         }
@@ -506,36 +523,6 @@ impl Archiver {
             )),
             Err(error) => Err(Unavailable::new(doing, error)),
         }
-    }
-
-    /// Returns the sequence up to which a consumer has acknowledged everything, or `None` if the consumer was never
-    /// created.
-    async fn ack_floor(
-        &self,
-        stream: StreamId,
-        consumer: &str,
-        last: u64,
-    ) -> Result<Option<u64>, ArchiveError> {
-        #[derive(Deserialize)]
-        struct Info {
-            ack_floor: Floor,
-            num_ack_pending: u64,
-            num_pending: u64,
-        }
-        #[derive(Deserialize)]
-        struct Floor {
-            stream_seq: u64,
-        }
-        let link = &self.journal.link;
-        let info = link.consumer(&stream.name(), consumer, READ_TIMEOUT).await;
-        let info: Option<Info> = info.map_err(|error| maintenance_error(stream, error))?;
-        Ok(info.map(|info| {
-            if info.num_pending == 0 && info.num_ack_pending == 0 {
-                last
-            } else {
-                info.ack_floor.stream_seq
-            }
-        }))
     }
 }
 

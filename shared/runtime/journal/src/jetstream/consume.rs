@@ -163,6 +163,7 @@ impl JetStreamJournal {
             external: Arc::clone(&self.external),
             missing_consumers: self.missing_consumers.clone(),
             tier: Arc::clone(&self.tier),
+            overlay: Arc::clone(&self.overlay),
         }
     }
 

@@ -236,8 +236,11 @@ impl JetStreamJournal {
         stream: StreamId,
         found: Vec<StoredMessage>,
     ) -> Result<Vec<Entry>, Unavailable> {
+        let view = self.view().await?;
         if found.len() >= OFFLOAD_BATCH_MIN
-            && !found.iter().any(StoredMessage::has_external_payload)
+            && !found
+                .iter()
+                .any(|it| it.has_external_payload() || view.may_hide(&it.raw.subject))
         {
             return Ok(Decoding::offload(stream, found).entries().await);
         }
@@ -270,20 +273,29 @@ impl JetStreamJournal {
     ) -> Result<Decoding, Unavailable> {
         let pending = pushed.last().map_or(0, |last| last.metadata.pending);
         let is_large = pending >= CATCH_UP_PENDING_MIN && pushed.len() >= OFFLOAD_BATCH_MIN;
-        if is_large && !pushed.iter().any(PushedMessage::has_external_payload) {
+        let view = self.view().await?;
+        if is_large
+            && !pushed
+                .iter()
+                .any(|it| it.has_external_payload() || view.may_hide(&it.message.subject))
+        {
             return Ok(Decoding::offload(stream, pushed));
         }
         let found = pushed.into_iter().map(StoredMessage::from).collect();
         Ok(Decoding::Done(self.decode_inline(stream, found).await?))
     }
 
-    /// Decodes a message, first loading its payload if it is stored separately. The caller adds the storage
+    /// Decodes a message or its stub, first loading its payload if it is stored separately. The caller adds the storage
     /// timestamp.
     pub(super) async fn decode_entry(
         &self,
         position: Position,
         mut raw: Raw,
     ) -> Result<Entry, Unavailable> {
+        let view = self.view_of(&raw.subject, READ_TIMEOUT).await?;
+        if let Some(stub) = view.hidden.replacement(&raw) {
+            return Ok(Entry::new(position, stub));
+        }
         let Some(digest) = raw.data_ref() else {
             return Ok(Entry::new(position, raw));
         };

@@ -85,8 +85,9 @@ impl JetStreamJournal {
                 .await
                 .map_err(unavailable)?;
         }
+        let view = self.view().await?;
         for (&sequence, raw) in &mut messages.found {
-            if raw.data_ref().is_some() {
+            if raw.data_ref().is_some() || view.may_hide(&raw.subject) {
                 *raw = self
                     .decode_entry(Position { stream, sequence }, raw.clone())
                     .await?

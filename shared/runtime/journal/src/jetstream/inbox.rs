@@ -15,7 +15,7 @@ use serde_json::{Value, json};
 
 use super::{
     call::{CallError, READ_TIMEOUT, parse_response},
-    connect::{ConnectError, open},
+    connect::ConnectError,
     journal::JetStreamJournal,
     link::Link,
     options::ConnectOptions,
@@ -24,6 +24,7 @@ use super::{
 use crate::{
     Connection as _, Streams as _, Unavailable,
     delivery::{ConsumerSpec, Deliveries, Purpose, name},
+    erased::Hidden,
     inbox::{InboxRejection, inbox_filter, is_valid_header, rejected_filter},
     layout::{self, REJECTED},
     stored::Raw,
@@ -200,36 +201,9 @@ impl Inbox {
     }
 }
 
-/// Operator access to rejected messages.
-pub struct RejectionReader {
-    link: Link,
-}
-
-impl RejectionReader {
-    pub async fn open(options: &ConnectOptions) -> Result<Self, ConnectError> {
-        Ok(Self {
-            link: open(options).await?,
-        })
-    }
-
-    /// Lists up to `max` rejections of a workspace, oldest first, starting after sequence `after` of the rejection
-    /// stream. Each is paired with its sequence.
-    pub async fn list(
-        &self,
-        workspace: &WorkspaceId,
-        after: u64,
-        max: usize,
-    ) -> Result<Vec<(u64, InboxRejection)>, Unavailable> {
-        rejections(&self.link, workspace, after, max).await
-    }
-
-    pub async fn close(&self) {
-        self.link.close().await;
-    }
-}
-
 pub(super) async fn rejections(
     link: &Link,
+    hidden: &Hidden,
     workspace: &WorkspaceId,
     after: u64,
     max: usize,
@@ -245,6 +219,7 @@ pub(super) async fn rejections(
         let Some(stored) = stored else { break };
         next = stored.seq + 1;
         match serde_json::from_slice(&stored.payload()) {
+            Ok(rejection) if hidden.has_rejection(stored.seq, &rejection) => {}
             Ok(rejection) => found.push((stored.seq, rejection)),
             Err(error) => return Err(Unavailable::new(operation, error)),
         }

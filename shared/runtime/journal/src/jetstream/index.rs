@@ -36,10 +36,10 @@ impl JetStreamJournal {
         self.indexed_archive().await
     }
 
-    /// Returns the windows that the index refers to, if there are any.
+    /// Returns `None` if the index refers to no window and no erasure.
     pub(super) async fn indexed_archive(&self) -> Result<Option<StoredArchive>, StorageError> {
         let windows = self.all_indexed_windows().await?;
-        if windows.is_empty() {
+        if windows.is_empty() && !self.has_announced_erasures().await? {
             return Ok(None);
         }
         let generation = self.tier.generation().await?;
@@ -140,7 +140,7 @@ impl JetStreamJournal {
     }
 
     /// Returns a message's sequence and value, or zero and the default value.
-    async fn index_value<T: DeserializeOwned + Default>(
+    pub(super) async fn index_value<T: DeserializeOwned + Default>(
         &self,
         subject: &str,
     ) -> Result<(u64, T), CallError> {
@@ -155,7 +155,7 @@ impl JetStreamJournal {
     }
 
     /// Applies an idempotent change, with an optimistic concurrency check.
-    async fn update_index<T: Serialize + DeserializeOwned + Default>(
+    pub(super) async fn update_index<T: Serialize + DeserializeOwned + Default>(
         &self,
         subject: &str,
         change: impl Fn(&mut T),

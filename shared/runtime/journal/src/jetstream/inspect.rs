@@ -90,12 +90,14 @@ impl BrokerInspector {
             responses,
         } = permissions.unwrap_or_default();
         let publish = publish.unwrap_or_else(everything);
+        let subscribe = subscribe.unwrap_or_else(everything);
         Ok(Some(UserAccess {
             account,
             permissions: Permissions {
                 publish: publish.allow,
                 deny_publish: publish.deny,
-                subscribe: subscribe.unwrap_or_else(everything).allow,
+                deny_subscribe: subscribe.deny,
+                subscribe: subscribe.allow,
                 allow_responses: responses.is_some(),
             },
         }))

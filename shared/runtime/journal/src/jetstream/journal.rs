@@ -10,6 +10,7 @@ use tokio::sync::Semaphore;
 use super::{
     call::READ_TIMEOUT,
     connect::{ConnectError, open},
+    erasure::Overlay,
     external::ExternalConnection,
     group::{CommitOutcome, GroupCommitter},
     link::Link,
@@ -42,6 +43,7 @@ pub struct JetStreamJournal {
     pub(super) external: Arc<ExternalConnection>,
     pub(super) missing_consumers: MissingConsumers,
     pub(super) tier: Arc<Tier>,
+    pub(super) overlay: Arc<Overlay>,
 }
 
 impl JetStreamJournal {
@@ -82,6 +84,7 @@ impl JetStreamJournal {
             external: Arc::new(ExternalConnection::new(options)),
             missing_consumers: MissingConsumers::default(),
             tier: Arc::default(),
+            overlay: Arc::default(),
         })
     }
 }

@@ -77,7 +77,7 @@ impl JetStreamJournal {
                     .await?,
             );
         }
-        let events = decode_entries(entries)?;
+        let events = self.decode_history(entries)?;
         check(events.iter().map(|(_, event)| event)).map_err(|fault| LoadError::Corrupt {
             aggregate: aggregate.clone(),
             fault,
@@ -209,7 +209,7 @@ impl JetStreamJournal {
             bytes += entry.raw.payload.len();
             entries.push(entry);
         }
-        let events = decode_entries(entries)?;
+        let events = self.decode_history(entries)?;
         let checked = check_after(after, events.iter().map(|(_, event)| event));
         checked.map_err(|fault| LoadError::Corrupt {
             aggregate: aggregate.clone(),
@@ -447,7 +447,8 @@ impl JetStreamJournal {
                     .await?,
             );
         }
-        let earlier = decode_entries(entries)?
+        let earlier = self
+            .decode_history(entries)?
             .into_iter()
             .rev()
             .map(|(_, event)| event);

@@ -3,6 +3,7 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     ops::RangeInclusive,
+    sync::Arc,
 };
 
 use contracts::{canonical::Digest, position::StreamId, subject::AggregateId};
@@ -94,17 +95,22 @@ impl JetStreamJournal {
         aggregate: &AggregateId,
         block: &HistoryBlock,
     ) -> Result<Vec<StoredMessage>, StorageError> {
-        let messages = self
-            .tier
-            .generation()
-            .await?
-            .block(&block.file, block.block)
-            .await?;
+        let messages = self.stored_block(&block.file, block.block).await?;
         let is_own = |it: &&StoredMessage| {
             parse_event_subject(&it.raw.subject)
                 .is_some_and(|(prefix, _)| prefix == aggregate.prefix())
         };
         Ok(messages.iter().filter(is_own).cloned().collect())
+    }
+
+    async fn stored_block(
+        &self,
+        file: &str,
+        block: usize,
+    ) -> Result<Arc<Vec<StoredMessage>>, StorageError> {
+        // This discards the cached blocks if an erasure has rewritten any.
+        self.view().await?;
+        self.tier.generation().await?.block(file, block).await
     }
 
     pub(super) async fn stored_window(
@@ -146,7 +152,7 @@ impl JetStreamJournal {
                 .filter_map(|it| contents.block_of(it))
                 .collect();
             for block in blocks {
-                let messages = generation.block(&file, block).await?;
+                let messages = self.stored_block(&file, block).await?;
                 found.extend(
                     messages
                         .iter()
@@ -195,6 +201,22 @@ impl JetStreamJournal {
             }
         }
         generation.write_segment(name, messages).await
+    }
+
+    /// Reads a large payload back from the storage, and repairs it if necessary. Returns whether it is intact.
+    pub(super) async fn ensure_object_stored(
+        &self,
+        generation: &Generation,
+        digest: &Digest,
+    ) -> Result<bool, StorageError> {
+        match generation.object(digest).await {
+            Ok(Some(_)) => Ok(true),
+            Ok(None) | Err(StorageError::Corrupt { .. }) => {
+                Ok(self.store_object(generation, digest).await?
+                    && generation.object(digest).await?.is_some())
+            }
+            Err(error) => Err(error),
+        }
     }
 
     /// Returns `false` if there is no intact copy to store. That event is already unreadable, and must not block the

@@ -186,7 +186,10 @@ impl<'a> Shipper<'a> {
         previous: Option<&QueueFiles>,
     ) -> Result<QueueFiles, StorageError> {
         let now = self.journal.time.now(&self.journal.link).await?;
-        if let Some(previous) = previous {
+        // An older snapshot may contain erased messages.
+        let due_at = self.journal.view().await?.queues_due_at;
+        let reusable = previous.filter(|it| Some(it.taken_at) >= due_at);
+        if let Some(previous) = reusable {
             let checked_at = self
                 .queues_checked_at
                 .map_or(previous.taken_at, |it| it.max(previous.taken_at));
@@ -198,7 +201,7 @@ impl<'a> Shipper<'a> {
         let client = SnapshotClient::on(self.journal.link.clone());
         match (
             client
-                .save_queues(generation, point, previous, now)
+                .save_queues(generation, point, reusable, now)
                 .boxed()
                 .await,
             previous,

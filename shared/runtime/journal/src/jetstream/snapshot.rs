@@ -9,6 +9,7 @@
 //! * `queues`: the snapshots of the continuous backup; `recovery`: creates streams from that backup
 
 mod copy;
+mod erasure_count;
 mod filter;
 mod format;
 mod mark;

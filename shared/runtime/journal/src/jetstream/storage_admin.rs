@@ -183,6 +183,9 @@ impl StorageAdmin {
                 journal.index_window(stream, index).await?;
             }
         }
+        for erasure in generation.erasures().await? {
+            journal.announce(&erasure).await?;
+        }
         journal.finish_move().await?;
         Ok(generation)
     }

@@ -10,6 +10,7 @@ use std::sync::{
 
 use serde::Deserialize;
 use serde_json::{Map, Value};
+use tokio::{sync::OnceCell, task::spawn_blocking};
 
 use super::{
     call::{CallError, READ_TIMEOUT},
@@ -17,7 +18,7 @@ use super::{
     settings::binding_of,
 };
 use crate::{
-    generation::{Binding, Fence, Generation, Location, StorageError},
+    generation::{Binding, Fence, Generation, StorageError},
     layout::ARCHIVE,
 };
 
@@ -27,6 +28,8 @@ pub(super) struct Tier {
     opened: Mutex<Option<Generation>>,
     /// Whether the storage is known to have the whole archive. That never changes back.
     has_moved: AtomicBool,
+    /// The location changes only while no service runs.
+    may_outlast_broker: OnceCell<bool>,
 }
 
 impl Tier {
@@ -53,10 +56,16 @@ impl Tier {
         lock(&self.binding).is_some()
     }
 
-    pub fn is_bucket(&self) -> bool {
-        lock(&self.binding)
-            .as_ref()
-            .is_some_and(|it| matches!(it.settings.location, Location::Bucket(_)))
+    /// Returns whether there is a storage that the operator chose, and that may therefore survive the broker.
+    pub async fn may_outlast_broker(&self) -> bool {
+        let Some(binding) = self.binding() else {
+            return false;
+        };
+        let check = || async {
+            let is_inside = spawn_blocking(move || binding.is_in_data_directory()).await;
+            !matches!(is_inside, Ok(true))
+        };
+        *self.may_outlast_broker.get_or_init(check).await
     }
 
     pub fn has_moved(&self) -> bool {
@@ -79,6 +88,10 @@ impl Tier {
         let opened = Box::pin(Generation::open(binding)).await?;
         *lock(&self.opened) = Some(opened.clone());
         Ok(opened)
+    }
+
+    pub fn discard_cache(&self) {
+        *lock(&self.opened) = None;
     }
 
     pub async fn fence(&self, link: &Link) -> Result<Option<Fence>, StorageError> {

@@ -462,6 +462,10 @@ async fn an_events_reader_receives_its_workspace_events_and_cannot_publish() {
         intruder.client.flush().await.unwrap();
     }
     let intake = connect(&server, "intake").await;
+    let padding = AggregateId::task(workspace("global"), contracts::ids::TaskId::of(Uuid::nil()));
+    let padding = format!("{}.2.task.declared", padding.prefix());
+    let writer = guest(&server, "intake").await;
+    writer.client.request(padding, "".into()).await.unwrap();
     let mut stored = Vec::new();
     for name in ["globex", "acme", "global", "acme"] {
         let aggregate = AggregateId::execution(workspace(name), ExecutionId::of(Uuid::new_v4()));

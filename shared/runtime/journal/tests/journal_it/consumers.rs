@@ -120,6 +120,7 @@ async fn a_reader_without_permission_to_follow_gets_an_error_with_a_fix() {
             .map(|subject| subject.trim_end_matches(".*").to_owned())
             .collect(),
         deny_publish: Vec::new(),
+        deny_subscribe: Vec::new(),
         subscribe: vec![format!("{}.>", inbox_prefix(BEFORE))],
         allow_responses: false,
     };

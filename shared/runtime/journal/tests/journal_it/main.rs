@@ -21,6 +21,7 @@ mod consumers;
 mod consuming;
 mod crashes;
 mod durable_timers;
+mod erasing;
 mod faults;
 mod following;
 mod grouping;

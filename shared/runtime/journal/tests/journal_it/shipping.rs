@@ -22,7 +22,7 @@ use crate::{
     storing::{Place, admin},
 };
 
-async fn restore(generation: &Generation) -> (World, Generation) {
+pub async fn restore(generation: &Generation) -> (World, Generation) {
     let recovery = Recovery::open(generation.clone()).await.unwrap();
     let server = NatsServer::start(ServerOptions::default()).await;
     let client = SnapshotClient::open(&ConnectOptions::new(server.url(), "installer"))
@@ -208,7 +208,7 @@ async fn a_damaged_backup_is_reported_and_written_again() {
     );
 
     let recovery = Recovery::open(generation).await.unwrap();
-    recovery.verify().await.unwrap();
+    recovery.archive.verify().await.unwrap();
     fs::remove_file(place.file("log/CONTROL_PLANE_00/0000000000")).unwrap();
-    assert!(recovery.verify().await.unwrap_err().is_damage());
+    assert!(recovery.archive.verify().await.unwrap_err().is_damage());
 }

@@ -1,4 +1,4 @@
-//! Deletes a folder with all object versions and delete markers, for which `object_store` has no API.
+//! Deletes object versions and delete markers, for which `object_store` has no API.
 
 use std::{collections::BTreeMap, io, time::Duration};
 
@@ -39,6 +39,7 @@ const PATH: &AsciiSet = &QUERY.remove(b'/');
 struct Page {
     is_truncated: bool,
     next_key_marker: Option<String>,
+    next_version_id_marker: Option<String>,
     #[serde(default, rename = "Version")]
     versions: Vec<Version>,
     #[serde(default, rename = "DeleteMarker")]
@@ -75,6 +76,20 @@ impl Page {
         }
         [earlier, latest]
     }
+
+    /// Like [`Self::deletions`], but keeps the files that exist.
+    fn obsolete(&self) -> [Vec<&Version>; 2] {
+        let [earlier, mut latest] = self.deletions("");
+        latest.retain(|it| self.markers.contains(it));
+        [earlier, latest]
+    }
+
+    /// Returns the query parameters of the next page.
+    fn continuation(&self) -> Option<String> {
+        let key = utf8_percent_encode(self.next_key_marker.as_ref()?, QUERY);
+        let id = utf8_percent_encode(self.next_version_id_marker.as_ref()?, QUERY);
+        Some(format!("&key-marker={key}&version-id-marker={id}"))
+    }
 }
 
 impl Bucket {
@@ -99,13 +114,39 @@ impl Bucket {
             }
             let remaining = self.first_page(&prefix).await?;
             if remaining == page {
-                return Err(io::Error::other(
-                    "the server keeps deleted versions: check the bucket's retention settings",
-                ));
+                return Err(kept_versions());
             }
             page = remaining;
         }
         Ok(())
+    }
+
+    pub async fn prune(&self, prefix: &str) -> io::Result<()> {
+        let slash = if prefix.ends_with('/') { "/" } else { "" };
+        let prefix = format!("{}{slash}", self.path(prefix)?);
+        let mut start = String::new();
+        let mut previous = None;
+        loop {
+            let page = match self.page(&prefix, &start).await {
+                Err(error) if error.kind() == io::ErrorKind::Unsupported => return Ok(()),
+                page => page?,
+            };
+            if previous.as_ref() == Some(&page) {
+                return Err(kept_versions());
+            }
+            let obsolete = page.obsolete();
+            // A page is read until it has nothing to delete, because a listing cannot continue after a deleted version.
+            if obsolete.iter().all(Vec::is_empty) {
+                if !page.is_truncated {
+                    return Ok(());
+                }
+                start = page.continuation().ok_or_else(invalid_response)?;
+            }
+            for versions in obsolete {
+                self.delete_versions(versions).await?;
+            }
+            previous = Some(page);
+        }
     }
 
     /// Deletes a folder on a server that does not implement versioning.
@@ -123,14 +164,17 @@ impl Bucket {
     }
 
     async fn first_page(&self, prefix: &Path) -> io::Result<Page> {
+        self.page(&format!("{prefix}/"), "").await
+    }
+
+    async fn page(&self, prefix: &str, start: &str) -> io::Result<Page> {
         let target = format!(
-            "?prefix={}%2F&versions=",
-            utf8_percent_encode(prefix.as_ref(), QUERY)
+            "?prefix={}&versions={start}",
+            utf8_percent_encode(prefix, QUERY)
         );
         let body = self.send(Method::GET, &target).await??;
         let page: Page = quick_xml::de::from_str(&body).map_err(|_| invalid_response())?;
-        let folder = format!("{prefix}/");
-        if page.entries().any(|it| !it.key.starts_with(&folder)) {
+        if page.entries().any(|it| !it.key.starts_with(prefix)) {
             return Err(invalid_response());
         }
         Ok(page)
@@ -211,4 +255,8 @@ impl Bucket {
             Err(Rejection::new(status, &body))
         })
     }
+}
+
+fn kept_versions() -> io::Error {
+    io::Error::other("the server keeps deleted versions: check the bucket's retention settings")
 }

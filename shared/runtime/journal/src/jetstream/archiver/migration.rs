@@ -35,6 +35,11 @@ impl Archiver {
             return Ok(());
         }
         self.journal.tier.generation().await?;
+        if self.first_sequence(">").await?.is_some()
+            && self.journal.all_indexed_windows().await?.is_empty()
+        {
+            self.pad_archive().await?;
+        }
         for stream in self.streams() {
             let count = self.windows_in_broker(stream).await?;
             loop {

@@ -102,15 +102,11 @@ impl Archiver {
         for index in windows {
             let contents = generation.contents(&window_file(stream, index)).await?;
             for digest in &contents.objects {
-                let is_stored = match generation.object(digest).await {
-                    Ok(Some(_)) => true,
-                    Ok(None) | Err(StorageError::Corrupt { .. }) => {
-                        self.journal.store_object(&generation, digest).await?
-                            && generation.object(digest).await?.is_some()
-                    }
-                    Err(error) => return Err(error),
-                };
-                if is_stored {
+                if self
+                    .journal
+                    .ensure_object_stored(&generation, digest)
+                    .await?
+                {
                     self.purge_stream(OBJECTS, json!({ "filter": pieces_filter(digest) }))
                         .await?;
                 }

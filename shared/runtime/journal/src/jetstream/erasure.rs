@@ -1,0 +1,18 @@
+//! Erases data while the services run (`shared/docs/internals/event-log.md`, "Erasure").
+//!
+//! * `state`: what all processes share; `overlay`: applies it to reads and appends
+//! * `hiding`: makes data unreadable
+//! * `sweeper`: deletes its bytes from the `broker` and the `stored` files; `padding`: fills the broker's blocks
+//! * `pace`: the waiting times
+
+mod broker;
+mod hiding;
+mod overlay;
+mod pace;
+mod padding;
+mod state;
+mod stored;
+mod sweeper;
+
+pub(super) use self::overlay::Overlay;
+pub use self::{hiding::Freeze, sweeper::Sweeper};

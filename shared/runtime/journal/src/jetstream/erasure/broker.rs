@@ -1,0 +1,275 @@
+//! Deletes erased data from the broker's files.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
+
+use contracts::{canonical::Digest, position::StreamId};
+use futures::FutureExt as _;
+use serde::{Deserialize, de::IgnoredAny};
+use serde_json::{Value, json};
+use tokio::time::sleep;
+
+use super::{pace::later, state::Padding, sweeper::Sweeper};
+use crate::{
+    archive::{ArchiveError, PurgeOutcome, SealDue},
+    erased::Hidden,
+    generation::StorageError,
+    jetstream::{
+        call::{CallError, READ_TIMEOUT},
+        journal::StreamSize,
+    },
+    layout::{ARCHIVE, OBJECTS, REJECTED},
+};
+
+/// A purge blocks appends for about 10 ms per window.
+const PURGE_WINDOWS_MAX: u64 = 16;
+
+/// A replica of a busy stream is always a few entries behind, and responds to a heartbeat every second.
+const REPLICA_LAG_MAX: u64 = 64;
+const REPLICA_SILENCE_MAX: Duration = Duration::from_secs(3);
+
+#[derive(Deserialize)]
+struct StreamInfo {
+    state: StreamSize,
+    #[serde(default)]
+    cluster: Cluster,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Cluster {
+    replicas: Vec<Replica>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Replica {
+    name: String,
+    current: bool,
+    offline: bool,
+    lag: u64,
+    /// The nanoseconds since its last response, or zero if there has been none.
+    active: u64,
+}
+
+impl Replica {
+    fn is_following(&self) -> bool {
+        let responds = self.active > 0 && Duration::from_nanos(self.active) < REPLICA_SILENCE_MAX;
+        responds && !self.offline && (self.current || self.lag <= REPLICA_LAG_MAX)
+    }
+}
+
+impl Sweeper<'_> {
+    pub(super) async fn delete_from_broker(&self, due: &Hidden) -> Result<(), StorageError> {
+        let objects = self.pad_objects().await?;
+        let mut ends = Vec::new();
+        for (stream, last) in self.last_sequences(due).boxed().await? {
+            ends.push((stream, self.archiver.pad_log(stream, last).await?));
+        }
+        self.report(None).await?;
+        for (stream, through) in ends {
+            self.purge_log(stream, through).boxed().await?;
+        }
+        self.purge_objects(objects).boxed().await?;
+        self.archiver.discard_migrated().boxed().await?;
+        // A server that misses the deletion of a single message would not overwrite it later.
+        let is_replicated = self.await_replicas().await?;
+        self.delete_rejections(due).await?;
+        if is_replicated {
+            sleep(self.pace.compaction).await;
+            while self.absent_replica().await?.is_some() {
+                self.await_replicas().await?;
+                sleep(self.pace.compaction).await;
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns the last erased event of each stream. Even if it has been purged, its block may remain.
+    async fn last_sequences(&self, due: &Hidden) -> Result<BTreeMap<StreamId, u64>, StorageError> {
+        let journal = self.journal;
+        let mut last = BTreeMap::new();
+        for erasure in &due.erasures {
+            for history in erasure.histories() {
+                let stream = journal.count.stream_of(&history);
+                if let Some((sequence, raw)) = journal.leader_head(&history, stream).await?
+                    && raw.stub().is_none()
+                {
+                    let known = last.entry(stream).or_default();
+                    *known = sequence.max(*known);
+                }
+            }
+        }
+        for (stream, index) in self.windows(due).await?.into_iter().rev() {
+            if last
+                .get(&stream)
+                .is_none_or(|it| *it < journal.window.window(index).last)
+            {
+                let messages = journal.stored_window(stream, index).await?;
+                if let Some(found) = messages
+                    .iter()
+                    .rfind(|it| due.replacement(&it.raw).is_some())
+                {
+                    let known = last.entry(stream).or_default();
+                    *known = found.sequence.max(*known);
+                }
+            }
+        }
+        Ok(last)
+    }
+
+    async fn purge_log(&self, stream: StreamId, through: u64) -> Result<(), StorageError> {
+        let archiver = self.archiver;
+        archiver.expedite(stream, through);
+        let end = archiver.complete_windows(through);
+        loop {
+            let first = archiver.first_live(&archiver.progress(stream).await?);
+            if first >= end {
+                return Ok(self.report(None).await?);
+            }
+            let last = end.min(first + PURGE_WINDOWS_MAX) - 1;
+            match self.purge_windows(stream, first, last).boxed().await {
+                Ok(PurgeOutcome::UpTo(_)) | Err(ArchiveError::ConcurrentlyArchived { .. }) => {}
+                Ok(PurgeOutcome::StillLive(SealDue::AfterTime(remaining))) => {
+                    sleep(remaining).await;
+                }
+                Ok(PurgeOutcome::StillLive(_)) => {
+                    // The broker has lost some of the padding, which the next attempt appends again.
+                    return Err(CallError::Reconnected.into());
+                }
+                Ok(PurgeOutcome::AwaitingConsumer { consumer, .. }) => {
+                    let obstacle = format!(
+                        "the consumer `{consumer}` is still processing earlier events: check its service with `doctor`"
+                    );
+                    self.report(Some(obstacle)).await?;
+                    sleep(self.pace.recheck).await;
+                }
+                Err(error) => return Err(error.into()),
+            }
+        }
+    }
+
+    async fn purge_windows(
+        &self,
+        stream: StreamId,
+        first: u64,
+        last: u64,
+    ) -> Result<PurgeOutcome, ArchiveError> {
+        let archiver = self.archiver;
+        if let Some(blocker) = archiver.purge_blocker(stream, first, last).await? {
+            return Ok(blocker);
+        }
+        let mut verified = archiver.store(stream, first).await?;
+        for index in first + 1..=last {
+            verified = verified.extended_by(&archiver.store(stream, index).await?);
+        }
+        archiver.purge(verified).await
+    }
+
+    /// Any block of objects can have erased data, because an append that failed leaves its payload behind.
+    async fn pad_objects(&self) -> Result<Option<Padding>, StorageError> {
+        let mut padding = self.object_padding.lock().await;
+        let size = self.info(OBJECTS).await?.state;
+        let earlier = self.journal.erasure_state().await?.paddings.remove(OBJECTS);
+        let is_clean = size.messages == 0 && size.last_seq == earlier.map_or(0, |it| it.through);
+        if padding.is_none() && !is_clean {
+            *padding = Some(self.archiver.pad_objects(size.last_seq).await?);
+        }
+        Ok(*padding)
+    }
+
+    /// Purges all earlier objects, and puts back those of live events. In between, readers use the storage.
+    async fn purge_objects(&self, padding: Option<Padding>) -> Result<(), StorageError> {
+        let journal = self.journal;
+        let generation = journal.tier.generation().await?;
+        if let Some(padding) = padding {
+            // By then, every event that refers to an earlier object is stored.
+            let due_at = later(padding.at, self.pace.purge_age);
+            sleep(Duration::from_millis(due_at.since_ms(journal.now().await?))).await;
+            for digest in self.live_objects().await? {
+                journal.ensure_object_stored(&generation, &digest).await?;
+            }
+            self.archiver
+                .purge_stream(OBJECTS, json!({ "seq": padding.through + 1 }))
+                .await?;
+        }
+        for digest in self.live_objects().await? {
+            if journal.get_from_broker(&digest).await.is_err()
+                && let Some(bytes) = generation.object(&digest).await?
+            {
+                journal.put(digest, bytes).await?;
+            }
+        }
+        Ok(())
+    }
+
+    async fn live_objects(&self) -> Result<BTreeSet<Digest>, StorageError> {
+        let journal = self.journal;
+        let point = self.ship().boxed().await?;
+        let generation = journal.tier.generation().await?;
+        let mut objects = BTreeSet::new();
+        for stream in journal.count.streams() {
+            let first = journal
+                .window
+                .window_of(journal.live_range(stream).await?.first_seq);
+            for name in point.shipped(stream).segments(stream, first.index) {
+                objects.extend(&generation.contents(&name).await?.objects);
+            }
+        }
+        Ok(objects)
+    }
+
+    /// The broker overwrites a message that is deleted singly.
+    async fn delete_rejections(&self, due: &Hidden) -> Result<(), CallError> {
+        let operation = format!("STREAM.MSG.DELETE.{REJECTED}");
+        for erasure in &due.erasures {
+            for &sequence in &erasure.rejected_messages {
+                let request = json!({ "seq": sequence });
+                let found = self.journal.leader_message(REJECTED, &request).await?;
+                let rejection = found.and_then(|it| serde_json::from_slice(&it.raw.payload).ok());
+                if rejection.is_some_and(|it| due.has_rejection(sequence, &it)) {
+                    self.journal
+                        .link
+                        .api::<IgnoredAny>(&operation, &request)
+                        .await?;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns whether the log has replicas.
+    async fn await_replicas(&self) -> Result<bool, CallError> {
+        while let Some(name) = self.absent_replica().await? {
+            let obstacle = format!(
+                "the server `{name}` is down or behind, and may still have the data: start it, or remove it from the cluster and destroy its disk"
+            );
+            self.report(Some(obstacle)).await?;
+            sleep(self.pace.recheck).await;
+        }
+        self.report(None).await?;
+        Ok(!self.info(ARCHIVE).await?.cluster.replicas.is_empty())
+    }
+
+    async fn absent_replica(&self) -> Result<Option<String>, CallError> {
+        let mut streams = [ARCHIVE, OBJECTS, REJECTED].map(str::to_owned).to_vec();
+        streams.extend(self.archiver.streams().into_iter().map(StreamId::name));
+        for stream in streams {
+            let replicas = self.info(&stream).await?.cluster.replicas;
+            if let Some(absent) = replicas.into_iter().find(|it| !it.is_following()) {
+                return Ok(Some(absent.name));
+            }
+        }
+        Ok(None)
+    }
+
+    async fn info(&self, stream: &str) -> Result<StreamInfo, CallError> {
+        let operation = format!("STREAM.INFO.{stream}");
+        self.journal
+            .link
+            .api_with_retries(&operation, &Value::Null, READ_TIMEOUT)
+            .await
+    }
+}

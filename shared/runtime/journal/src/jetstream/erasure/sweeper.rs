@@ -1,0 +1,183 @@
+//! Deletes the bytes of hidden erasures. Every step can be interrupted and repeated.
+
+use std::{convert::Infallible, sync::Arc};
+
+use contracts::position::StreamId;
+use futures::FutureExt as _;
+use tokio::{sync::Mutex, time::sleep};
+use uuid::Uuid;
+
+use super::{
+    pace::{FREEZE, Pace, later},
+    state::{Lease, Padding, unique_id},
+};
+use crate::{
+    Unavailable,
+    erased::{Hidden, PendingErasure},
+    format_error_chain,
+    generation::StorageError,
+    jetstream::{archiver::Archiver, call::CallError, journal::JetStreamJournal},
+};
+
+pub struct Sweeper<'a> {
+    pub(super) archiver: &'a Archiver,
+    pub(super) journal: &'a JetStreamJournal,
+    pub(super) pace: Pace,
+    id: Uuid,
+    /// The padding of the objects' stream in an unfinished sweep, so that a retry does not append more.
+    pub(super) object_padding: Mutex<Option<Padding>>,
+}
+
+impl<'a> Sweeper<'a> {
+    pub fn new(archiver: &'a Archiver) -> Self {
+        Self {
+            archiver,
+            journal: &archiver.journal,
+            pace: Pace::of(archiver.live),
+            id: unique_id(),
+            object_padding: Mutex::default(),
+        }
+    }
+
+    /// Returns the erasures whose bytes are now gone, or none if there is nothing to delete. Retries after errors, and
+    /// waits while another process is sweeping.
+    pub async fn sweep(&self) -> Vec<Arc<PendingErasure>> {
+        let mut attempted = Vec::new();
+        loop {
+            let attempt = async {
+                let due = self.due().await?;
+                if due.erasures.is_empty() {
+                    self.report(due.obstacle).await?;
+                    return Ok(Some(Vec::new()));
+                }
+                let records: Vec<_> = due.erasures.iter().map(|it| it.record).collect();
+                if records != attempted {
+                    attempted = records;
+                    *self.object_padding.lock().await = None;
+                }
+                if !self.acquire_lease().await? {
+                    return Ok(None);
+                }
+                tokio::select! {
+                    deleted = self.delete(&due).boxed() => deleted?,
+                    Err(lost) = self.keep_lease().boxed() => return Err(lost),
+                }
+                self.report(due.obstacle).await?;
+                Ok(Some(due.erasures))
+            };
+            match attempt.boxed().await {
+                Ok(Some(swept)) => return swept,
+                Ok(None) => {}
+                Err(error) => {
+                    let reason = format_error_chain(&error);
+                    tracing::warn!(reason, "deleting erased data failed, will retry");
+                    // If the broker is unavailable, no request can be queried either.
+                    let _ = self.report(Some(reason)).await;
+                }
+            }
+            sleep(self.pace.recheck * 3).await;
+        }
+    }
+
+    /// Stops hiding swept erasures. Call this once their completion is stored.
+    pub async fn finish(&self, swept: &[Arc<PendingErasure>]) -> Result<(), StorageError> {
+        // A backup that lacks the completion needs the tombstones to repeat the sweep.
+        self.ship().boxed().await?;
+        for erasure in swept {
+            self.archiver.withdraw(erasure.record).await?;
+        }
+        Ok(())
+    }
+
+    /// The broker comes first, because the backup and the archiver copy whatever it still has to the storage.
+    async fn delete(&self, due: &Hidden) -> Result<(), StorageError> {
+        self.journal.binding().await?;
+        self.journal
+            .tier
+            .generation()
+            .await?
+            .require_current()
+            .await?;
+        self.delete_from_broker(due).boxed().await?;
+        self.delete_from_storage(due).boxed().await
+    }
+
+    /// Returns the erasures that a sweep can complete, and withdraws those that were never recorded.
+    async fn due(&self) -> Result<Hidden, StorageError> {
+        let journal = self.journal;
+        for (record, announced) in journal.erasure_state().await?.erasures {
+            if later(announced.at, 2 * FREEZE) < journal.now().await?
+                && !journal.is_recorded(record, &announced).await?
+            {
+                journal.binding().await?;
+                self.archiver.withdraw(record).await?;
+            }
+        }
+        let mut due = Hidden::default();
+        for erasure in &journal.reload_view().await?.hidden.erasures {
+            if self.is_in_catalogue(erasure).await? {
+                due.obstacle = Some(Hidden::IN_CATALOGUE.to_owned());
+            } else {
+                due.erasures.push(Arc::clone(erasure));
+            }
+        }
+        Ok(due)
+    }
+
+    async fn is_in_catalogue(&self, erasure: &PendingErasure) -> Result<bool, StorageError> {
+        for history in erasure.histories() {
+            if history.kind().in_catalogue() {
+                let head = self
+                    .journal
+                    .leader_head(&history, StreamId::Catalogue)
+                    .await?;
+                if head.is_some_and(|(_, raw)| raw.stub().is_none()) {
+                    return Ok(true);
+                }
+            }
+        }
+        Ok(false)
+    }
+
+    pub(super) async fn report(&self, obstacle: Option<String>) -> Result<(), CallError> {
+        self.journal
+            .change_erasure_state(|it| it.obstacle.clone_from(&obstacle))
+            .await
+    }
+
+    /// Two sweepers must not rewrite one segment, because one could bring back what the other has removed.
+    async fn acquire_lease(&self) -> Result<bool, CallError> {
+        let now = self.journal.now().await?;
+        self.journal
+            .change_erasure_state(|state| {
+                if state
+                    .sweeper
+                    .is_none_or(|it| it.holder == self.id || it.until < now)
+                {
+                    state.sweeper = Some(Lease {
+                        holder: self.id,
+                        until: later(now, self.pace.lease),
+                    });
+                }
+            })
+            .await?;
+        let lease = self.journal.erasure_state().await?.sweeper;
+        Ok(lease.is_some_and(|it| it.holder == self.id))
+    }
+
+    /// Fails if any other process has held the lease in the meantime.
+    pub(super) async fn renew_lease(&self) -> Result<(), StorageError> {
+        let lease = self.journal.erasure_state().await?.sweeper;
+        if lease.is_some_and(|it| it.holder == self.id) && self.acquire_lease().await? {
+            return Ok(());
+        }
+        Err(Unavailable::new("delete erased data", "another projector has taken over").into())
+    }
+
+    async fn keep_lease(&self) -> Result<Infallible, StorageError> {
+        loop {
+            sleep(self.pace.lease / 4).await;
+            self.renew_lease().await?;
+        }
+    }
+}
