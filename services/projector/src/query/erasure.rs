@@ -236,10 +236,13 @@ impl<'a> Inspector<'a> {
         }
         let hidden = self.api.host.journal.hidden().await;
         let obstacle = hidden.map_err(|it| log::unavailable(&it))?.obstacle;
-        if obstacle.as_deref() != Some(Hidden::IN_CATALOGUE) {
+        if obstacle
+            .as_ref()
+            .is_some_and(|it| it != Hidden::IN_CATALOGUE)
+        {
             return Ok(obstacle);
         }
-        // That obstacle is reported for the whole log, but delays only the records of schedules.
+        // The sweeper reports that obstacle late, and for the whole log. It delays only the records of schedules.
         let mut requested = BTreeSet::<Target>::new();
         for (_, recorded) in self.history().await? {
             if let Event::ErasureRequested(event) = &recorded.event
@@ -251,7 +254,7 @@ impl<'a> Inspector<'a> {
                 && !record.schedules.is_empty()
                 && !record.fulfilled.is_disjoint(&requested)
             {
-                return Ok(obstacle);
+                return Ok(Some(Hidden::IN_CATALOGUE.to_owned()));
             }
         }
         Ok(None)
