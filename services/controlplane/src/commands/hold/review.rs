@@ -117,7 +117,7 @@ async fn warn_of_approvals(
         execution.is_some_and(|it| it.created_at < Some(restored_at))
     });
     if !pending.is_empty() {
-        screen.line("this also applies to these steps once you approve them, because they may have been approved and sent after the backup:");
+        screen.line("this can also affect these steps once you approve them, because they may have been approved and sent after the backup:");
     }
     for item in pending {
         screen.line(&format!("  {} {}", item.execution_id, item.step_id));
