@@ -13,8 +13,17 @@ pub mod rules;
 pub mod simulation;
 pub mod watch;
 
+use contracts::time::Timestamp;
+use host::clock::{Ambient as _, System};
+
 pub const REVEAL_HINT: &str =
     "secrets are masked: `--reveal` shows them if you have the `trace.payloads` grant";
 
-/// When data that is due will be erased.
-pub const NEXT_RUN: &str = "in the next erasure run: see `up --erase-at` and `erase --due`";
+/// Describes the deadline for deleting the bytes of erased data.
+pub fn describe_deletion(deadline: Timestamp) -> String {
+    if deadline < System.now() {
+        format!("the deletion of the bytes has been overdue since {deadline}")
+    } else {
+        format!("the bytes are due for deletion by {deadline}")
+    }
+}

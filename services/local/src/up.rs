@@ -9,8 +9,8 @@
 //! * [`broker`]: finds and runs nats-server; [`broker_launch`]: its configuration; [`staging`]: reduces its fsyncs
 //! * [`store_key`]: the key of the broker's store; `encryption`: changes it
 //! * [`storage`]: the archive and the continuous backup; [`saved_settings`]: the settings in it
-//! * [`erasure`]: erases data in the store; `store_copy`: replaces the store
-//! * [`maintenance`]: erasure runs; `erasure_schedule`: their schedule
+//! * [`erasure`]: erases data in a stopped store; `store_copy`: replaces the store
+//! * [`erasure_runs`]: follows the projector's erasure runs; `erasure_schedule`: their schedule
 //! * [`child`]: process supervision; [`readiness`]: readiness checks; [`services`]: starts the services
 //! * [`bridges`]: workers that call external tools; [`drafter`]: the optional drafter
 //! * [`project`]: applies the project file; [`connections`]: tools from the console; `servers`: runs both
@@ -31,10 +31,10 @@ pub mod disk;
 pub mod drafter;
 mod encryption;
 pub mod erasure;
+pub mod erasure_runs;
 mod erasure_schedule;
 pub mod gateway;
 pub mod identities;
-pub mod maintenance;
 pub mod oauth;
 pub mod project;
 pub mod readiness;
@@ -79,8 +79,14 @@ use terminal::screen::Screen;
 use tokio::net::TcpListener;
 
 use self::{
-    broker::Broker, child::Children, connections::Endpoint, directory::Directory,
-    maintenance::Maintenance, setup::LocalSetup, tenant_updates::Updater, tenants::Tenants,
+    broker::Broker,
+    child::Children,
+    connections::Endpoint,
+    directory::Directory,
+    erasure_runs::{ErasureRuns, ProjectorLink},
+    setup::LocalSetup,
+    tenant_updates::Updater,
+    tenants::Tenants,
 };
 
 pub use self::{
@@ -99,8 +105,6 @@ pub struct LocalControlPlane {
     pub metrics: BTreeMap<Service, String>,
     /// The address of each instance of intake.
     pub intakes: Vec<SocketAddr>,
-    /// Absent with an external broker.
-    pub maintenance: Option<Maintenance>,
     bridges: Vec<bridges::RunningBridge>,
     connections: Endpoint,
     notifier: Notifier,
@@ -162,11 +166,7 @@ pub async fn start_on(
     mut broker: Broker,
     children: &mut Children,
 ) -> Result<LocalControlPlane, Failure> {
-    let maintenance = broker
-        .live_config
-        .as_ref()
-        .map(|it| Maintenance::new(&setup, it.store.clone(), broker.url.clone()))
-        .transpose()?;
+    let erasure_runs = ErasureRuns::listen(&setup, children)?;
     let updater = match (broker.live_config.take(), &broker.passwords) {
         (Some(live), Some(passwords)) => Some(Updater {
             live,
@@ -200,25 +200,29 @@ pub async fn start_on(
         )),
         None => None,
     };
-    let plane = Box::pin(start_services(setup, broker, inboxes, children)).await?;
+    let plane = Box::pin(start_services(
+        setup,
+        broker,
+        inboxes,
+        &erasure_runs.link,
+        children,
+    ))
+    .await?;
     if let Some((file, identity)) = drafter {
         drafter::start(&file, identity, &plane.context, directory, children).await?;
     }
+    let reader = ops::log::reader_options(&plane.context)?;
     if let Some(updater) = updater {
-        updater
-            .start(&ops::log::reader_options(&plane.context)?, children)
-            .await?;
+        updater.start(&reader, children).await?;
     }
+    erasure_runs.start(directory, &reader, children).await?;
     plane.context.write_for_hook(&directory.context())?;
     plane
         .context
         .write(&directory.context())
         .context("cannot write the context")?;
     children.enable_restarts()?;
-    Ok(LocalControlPlane {
-        maintenance,
-        ..plane
-    })
+    Ok(plane)
 }
 
 async fn install_log(
@@ -247,6 +251,7 @@ async fn start_services(
     setup: LocalSetup<'_>,
     broker: Broker,
     inboxes: BTreeSet<WorkspaceId>,
+    erasure: &ProjectorLink,
     children: &mut Children,
 ) -> Result<LocalControlPlane, Failure> {
     install_log(&setup, &broker, inboxes).await?;
@@ -292,6 +297,8 @@ async fn start_services(
             notices: notices.as_deref(),
             slack: settings.slack.as_deref(),
             extra_instances: args.extra_instances,
+            erase_at: settings.erase_at.as_deref(),
+            erasure,
             console_url: args.console_url.as_deref().unwrap_or(&url),
         },
         children,
@@ -333,7 +340,6 @@ async fn start_services(
         context,
         passwords,
         intakes: addresses.intakes,
-        maintenance: None,
         bridges,
         connections,
         notifier,

@@ -56,6 +56,8 @@ class SlackCheck(Check):
         destinations = {"destinations": {"app": app, "mail": mail}}
         self.env["CONTROL_PLANE_NOTICES_FILE"] = self.write("notices.json", destinations)
         self.env["CONTROL_PLANE_SLACK_FILE"] = self.write("slack.json", votes)
+        # In a build with failpoints, an age below ten minutes shortens the wait for an erasure.
+        self.env["CONTROL_PLANE_LIVE_AGE"] = "9m"
         self.start()
         for name, role in (("first", "approver"), ("second", "approver"), ("viewer", "viewer")):
             self.command("user", "add", name, "--role", role)
@@ -243,7 +245,6 @@ class SlackCheck(Check):
         self.ask("submitter", "execution.cancel", executionId=execution)
         self.slack.until(lambda: [True] * (len(self.slack.errors_to_return) < 100), "a failed update")
         self.command("erasure", "request", "case", f"execution:{execution}", "--reason", "Requested", "--yes")
-        self.up.send_signal(signal.SIGUSR1)
         self.processes.until(self.up, self.root / ".control-plane" / "logs" / "notifier.log", "cannot remove erased")
         self.slack.errors_to_return.clear()
         expect("ACME" not in str(self.slack.message(ts, "has been erased")), "the inputs remain in Slack")

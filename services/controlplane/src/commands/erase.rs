@@ -338,13 +338,19 @@ impl Summary<'_> {
             }
         }
         lines.push(format!("{verb} {}", totals(&outcome.erased)));
+        if outcome.hidden > 0 {
+            lines.push(format!(
+                "{verb} the bytes of {}",
+                count(outcome.hidden, "already unreadable item")
+            ));
+        }
         if outcome.absent > 0 {
             lines.push(format!("warning: this log lacks {} of the listed executions and tasks, so a resubmission or a schedule's catch-up can run them again", outcome.absent));
         }
         if let Some(backup) = self.backup {
             lines.push(format!("the broker still has this data: replace its store by restoring `{}` with `--after-erase`, and delete the read models and process logs", backup.display()));
         }
-        if self.dry_run || outcome.erased.is_empty() {
+        if self.dry_run || (outcome.erased.is_empty() && outcome.hidden == 0) {
             lines.push("nothing was erased".to_owned());
         }
         lines.extend(self.list.iter().map(|it| {

@@ -2,21 +2,25 @@
 
 mod request;
 
-use client::failure::Failure;
+use std::path::{Path, PathBuf};
+
+use anyhow::Context as _;
+use client::{failure::Failure, secrets::write_private};
 use contracts::{
     ids::ErasureName,
     operations::erasure::{
         CancelInput, ErasureRequest, ErasureStatus, ListInput, ListOutput, RequestOutput,
+        TARGETS_MAX,
     },
     registry::OperationName,
 };
 use terminal::{screen::sanitize_text, session::GlobalArgs};
 
-use crate::arguments::parse_reason;
+use crate::{arguments::parse_reason, output::describe_deletion};
 
 #[derive(Debug, clap::Subcommand)]
 pub enum Command {
-    /// List the executions, tasks and rejected inbox messages that contain any of the values
+    /// List the data that contains any of the values
     Search {
         /// A value that identifies the data subject, such as an email address
         #[arg(required = true, value_name = "VALUE")]
@@ -30,6 +34,9 @@ pub enum Command {
     Show {
         /// Name of the request
         name: ErasureName,
+        /// Save the signed receipt of a completed request
+        #[arg(long, value_name = "FILE")]
+        receipt: Option<PathBuf>,
     },
     /// Cancel the pending part of a request
     Cancel {
@@ -43,7 +50,7 @@ pub enum Command {
 
 pub async fn run(command: Command, global: &GlobalArgs) -> Result<(), Failure> {
     let session = global.session("admin")?;
-    let name = match command {
+    let (name, receipt) = match command {
         Command::Search { values } => return request::search(&session, values).await,
         Command::Request(args) => return request::run(&session, args).await,
         Command::Cancel { name, reason } => {
@@ -56,41 +63,75 @@ pub async fn run(command: Command, global: &GlobalArgs) -> Result<(), Failure> {
                 .print_result(&output, || describe(&output.request));
             return Ok(());
         }
-        Command::List => None,
-        Command::Show { name } => Some(name),
+        Command::List => (None, None),
+        Command::Show { name, receipt } => (Some(name), receipt),
     };
     let output: ListOutput = session
         .api
         .call(OperationName::ErasureList, &ListInput { name })
         .await?;
     session.screen.print_result(&output, || render(&output));
+    if let Some(file) = receipt {
+        save_receipt(&output, &file)?;
+        session.screen.line(&format!("wrote the receipt to {}: anyone with the log's public key can check it with `evidence verify`", file.display()));
+    } else if output.receipt.is_some() {
+        session
+            .screen
+            .line("to save the signed receipt, add `--receipt FILE`");
+    }
+    Ok(())
+}
+
+fn save_receipt(output: &ListOutput, file: &Path) -> Result<(), Failure> {
+    let Some(receipt) = &output.receipt else {
+        let is_completed = output
+            .items
+            .iter()
+            .all(|it| it.status == ErasureStatus::Completed);
+        let cause = if is_completed {
+            "the projector has no checkpoint key to sign it with"
+        } else {
+            "the request is not completed"
+        };
+        return Err(Failure::Unsuccessful(format!(
+            "there is no receipt: {cause}"
+        )));
+    };
+    write_private(file, receipt.as_bytes())
+        .with_context(|| format!("cannot write `{}`", file.display()))?;
     Ok(())
 }
 
 fn render(output: &ListOutput) -> String {
     let mut lines: Vec<_> = output.items.iter().map(describe).collect();
+    if lines.is_empty() {
+        lines.push("no erasure requests".to_owned());
+    }
     if let Some(obstacles) = &output.obstacles {
-        for target in output
-            .items
-            .iter()
-            .flat_map(|it| &it.pending)
-            .map(ToString::to_string)
-        {
+        for (index, target) in output.items.iter().flat_map(|it| &it.pending).enumerate() {
+            let target = target.to_string();
             let obstacle = obstacles
                 .iter()
                 .find(|it| it.id == target)
                 .and_then(|it| it.obstacle.as_deref());
+            let otherwise = if index < TARGETS_MAX {
+                "ready to be erased"
+            } else {
+                "not checked for obstacles"
+            };
             lines.push(format!(
                 "  {target}  {}",
-                sanitize_text(obstacle.unwrap_or("waiting for the next erasure run"))
+                sanitize_text(obstacle.unwrap_or(otherwise))
             ));
         }
     }
-    if lines.is_empty() {
-        "no erasure requests".to_owned()
-    } else {
-        lines.join("\n")
-    }
+    lines.extend(
+        output
+            .delay
+            .iter()
+            .map(|it| format!("delayed: {}", sanitize_text(it))),
+    );
+    lines.join("\n")
 }
 
 fn describe(request: &ErasureRequest) -> String {
@@ -103,12 +144,26 @@ fn describe(request: &ErasureRequest) -> String {
         ..
     } = request;
     let status = match request.status {
+        ErasureStatus::Pending if request.pending.is_empty() => "deleting".to_owned(),
         ErasureStatus::Pending => format!("{} pending", request.pending.len()),
         ErasureStatus::Completed => format!("completed at {updated_at}"),
         ErasureStatus::Cancelled => format!("cancelled at {updated_at}"),
     };
-    format!(
-        "{name}: {status}, {erased} erased\n  requested by {requested_by} at {requested_at}: {}",
-        sanitize_text(&request.reason)
-    )
+    let mut lines = vec![
+        format!("{name}: {status}, {erased} erased"),
+        format!(
+            "requested by {requested_by} at {requested_at}: {}",
+            sanitize_text(&request.reason)
+        ),
+    ];
+    if *erased > 0 {
+        let deletion = request
+            .delete_by
+            .map_or_else(|| "the bytes are deleted".to_owned(), describe_deletion);
+        lines.push(format!("the erased data is unreadable; {deletion}"));
+    }
+    if !request.pending.is_empty() {
+        lines.push("the pending data is still readable".to_owned());
+    }
+    lines.join("\n  ")
 }

@@ -1,9 +1,12 @@
 //! `retention`: manages the retention period and legal holds of a workspace.
 
-use client::failure::Failure;
+use client::{api::Api, failure::Failure};
 use contracts::{
     ids::{ExecutionId, LegalHoldName, TaskId},
-    operations::retention::{GetInput, HoldInput, ReleaseInput, RetentionOutput, SetInput},
+    operations::{
+        erasure::{ListInput, ListOutput},
+        retention::{GetInput, HoldInput, ReleaseInput, RetentionOutput, SetInput},
+    },
     registry::OperationName,
     retention::describe_period,
 };
@@ -11,7 +14,7 @@ use terminal::{screen::sanitize_text, session::GlobalArgs};
 
 use crate::{
     arguments::{parse_duration_ms, parse_reason},
-    output::NEXT_RUN,
+    output::describe_deletion,
 };
 
 const DAY_MS: u64 = 24 * 60 * 60 * 1000;
@@ -125,43 +128,65 @@ pub async fn run(command: Command, global: &GlobalArgs) -> Result<(), Failure> {
             .await?
         }
     };
-    session.screen.print_result(&output, || {
-        let mut lines = vec![format!(
-            "retention period of `{}`: {}",
-            api.workspace,
-            describe_period(output.keep_ms)
-        )];
-        lines.extend(
-            output
-                .keep_ms
-                .map(|_| format!("expired data that is not held is erased {NEXT_RUN}")),
-        );
-        lines.extend(output.legal_holds.iter().map(|it| {
-            let reason = it
-                .reason
-                .as_deref()
-                .map(|it| format!(": {}", sanitize_text(it)))
-                .unwrap_or_default();
-            format!(
-                "legal hold `{}`: {}\n  first placed by {} at {}{reason}",
-                it.hold.name,
-                it.hold.describe_scope(),
-                it.placed_by,
-                it.placed_at
-            )
-        }));
-        lines.extend(
-            output
-                .legal_holds
-                .is_empty()
-                .then(|| "no legal holds".to_owned()),
-        );
-        lines.extend(
-            output
-                .last_erased_at
-                .map(|it| format!("last erasure: {it}")),
-        );
-        lines.join("\n")
-    });
+    let delay = delay(api, &output).await;
+    session
+        .screen
+        .print_result(&output, || render(api, &output, delay.as_deref()));
     Ok(())
+}
+
+/// Ignores a failed query, because the command itself has succeeded.
+async fn delay(api: &Api, output: &RetentionOutput) -> Option<String> {
+    if output.keep_ms.is_none() && output.delete_by.is_none() {
+        return None;
+    }
+    let listed: ListOutput = api
+        .call(OperationName::ErasureList, &ListInput { name: None })
+        .await
+        .ok()?;
+    listed.delay
+}
+
+fn render(api: &Api, output: &RetentionOutput, delay: Option<&str>) -> String {
+    let mut lines = vec![format!(
+        "retention period of `{}`: {}",
+        api.workspace,
+        describe_period(output.keep_ms)
+    )];
+    lines.extend(output.keep_ms.map(|_| {
+        "expired data that is not held is erased daily at 03:00 UTC, unless `--erase-at` is set"
+            .to_owned()
+    }));
+    lines.extend(output.legal_holds.iter().map(|it| {
+        let reason = it
+            .reason
+            .as_deref()
+            .map(|it| format!(": {}", sanitize_text(it)))
+            .unwrap_or_default();
+        format!(
+            "legal hold `{}`: {}\n  first placed by {} at {}{reason}",
+            it.hold.name,
+            it.hold.describe_scope(),
+            it.placed_by,
+            it.placed_at
+        )
+    }));
+    lines.extend(
+        output
+            .legal_holds
+            .is_empty()
+            .then(|| "no legal holds".to_owned()),
+    );
+    lines.extend(
+        output
+            .last_erased_at
+            .map(|it| format!("last erasure: {it}")),
+    );
+    lines.extend(
+        output
+            .delete_by
+            .map(|it| format!("the erased data is unreadable; {}", describe_deletion(it))),
+    );
+    lines.extend(delay.map(|it| format!("delayed: {}", sanitize_text(it))));
+    lines.join("\n")
 }

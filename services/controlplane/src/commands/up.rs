@@ -68,20 +68,11 @@ pub async fn run(mut args: Args, global: &GlobalArgs) -> Result<(), Failure> {
                 plan.as_ref(),
                 global,
             );
-            let maintenance = async {
-                match plane.maintenance {
-                    Some(maintenance) => Box::pin(maintenance.run(&directory, &children)).await,
-                    None => std::future::pending().await,
-                }
-            };
-            tokio::select! {
-                Err(failure) = maintenance => failure,
-                never = Box::pin(reloader.run()) => match never {},
-            }
+            Box::pin(reloader.run()).await
         };
         let result = tokio::select! {
             () = stop.wait() => Ok(()),
-            failure = Box::pin(serving) => Err(failure),
+            never = Box::pin(serving) => match never {},
             fenced = Box::pin(until_fenced(&reader, &children)) => Err(fenced),
             never = Box::pin(connections.run()) => match never {},
         };

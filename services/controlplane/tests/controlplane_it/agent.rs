@@ -137,13 +137,16 @@ fn import_command<'a>(world: &'a World, options: &[&'a str], url: &'a str) -> Ve
 
 impl Office {
     pub async fn open() -> Self {
+        Self::open_in(World::up().await)
+    }
+
+    pub fn open_in(world: World) -> Self {
         let _ = rustls::crypto::ring::default_provider().install_default();
         let calls = Calls::default();
         let port = socket(([127, 0, 0, 1], 0).into());
         let url = format!("http://{}/mcp", port.local_addr().unwrap());
         let slow_call = Arc::new(Barrier::new(2));
         let server = Some(start_server(&port, &calls, &slow_call));
-        let world = World::up().await;
         world.ask(&import_command(&world, &[], &url));
         let bridge = bridge(&world);
         Self {

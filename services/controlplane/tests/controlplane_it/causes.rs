@@ -222,7 +222,7 @@ pub async fn cause(stage: &Stage, around: &mut Around, code: Code) -> Cause {
             OperationName::ErasureCancel,
             json!({ "name": "none" }),
         ),
-        Code::Erased => Cause::Never("requires a restart: covered by the erasure tests"),
+        Code::Erased => Cause::Never("requires an erasure: covered by the erasure tests"),
         Code::MayHaveBeenDone => {
             Cause::Never("requires a payment whose response is lost: covered by the core tests")
         }

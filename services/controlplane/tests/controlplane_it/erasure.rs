@@ -2,6 +2,10 @@
 
 #[path = "erasure/cluster.rs"]
 mod cluster;
+#[path = "erasure/during_backup.rs"]
+mod during_backup;
+#[path = "erasure/online.rs"]
+mod online;
 #[path = "erasure/requests.rs"]
 mod requests;
 #[path = "erasure/residue.rs"]
@@ -13,12 +17,14 @@ pub mod storage;
 #[path = "erasure/tampering.rs"]
 mod tampering;
 
-use std::{fs, path::Path, process::Command};
+use std::{fs, path::Path, process::Command, time::Duration};
 
+use edge::config::names;
 use host::clock::{Ambient as _, System};
 use serde_json::{Value, json};
+use tokio::time::{interval, timeout};
 
-use self::residue::contains;
+use self::{residue::contains, storage::up_with_small_windows};
 use crate::{
     agent::eventually,
     backups::{backup, restore},
@@ -30,6 +36,49 @@ use crate::{
 /// Compression removes the repetition, so only a search that decompresses finds it in archives and backups.
 const SUBJECT: &str = "qzj.xwv.qzj.xwv.qzj.xwv@erased.example";
 const RECORD: [&str; 4] = ["--by", "operator", "--reason", "Request 12"];
+
+/// The default, which the harness turns off.
+pub const AT_ONCE: [&str; 2] = ["--erase-at", "auto"];
+/// Erased bytes are deleted within seconds.
+pub const DELETES_SOON: (&str, &str) = (names::LIVE_AGE, "3s");
+/// Erased content is hidden within seconds, but its bytes outlast the test.
+const ONLY_HIDES: (&str, &str) = (names::LIVE_AGE, "9m");
+
+pub fn request<'a>(name: &'a str, selection: &[&'a str]) -> Vec<&'a str> {
+    [
+        &["erasure", "request", name, "--reason", "Privacy", "--yes"],
+        selection,
+    ]
+    .concat()
+}
+
+/// Waits until the bytes of all the request's targets are deleted.
+pub async fn until_completed(world: &World, name: &str) {
+    /// A deletion has several stages, and can have to wait for another one.
+    const WITHIN: Duration = Duration::from_mins(4);
+    let deletions = || {
+        world
+            .process()
+            .output()
+            .concat()
+            .matches("deletion finished")
+            .count()
+    };
+    let completed = async {
+        let mut ticks = interval(Duration::from_millis(100));
+        loop {
+            let seen = deletions();
+            if world.ask(&["erasure", "show", name])["items"][0]["status"] == "completed" {
+                return;
+            }
+            while deletions() == seen {
+                ticks.tick().await;
+            }
+        }
+    };
+    let result = timeout(WITHIN, completed).await;
+    assert!(result.is_ok(), "{}", world.file("logs/projector.log"));
+}
 
 fn erase_command(data: &Path, options: &[&str]) -> Command {
     command(
@@ -229,7 +278,10 @@ async fn only_finished_and_exactly_selected_work_is_erased() {
     erase(&world, &["--before", &now(), "--except", &held])
         .exits(0)
         .stdout_has("erased 2 executions");
+    let list = world.path("erasures.jsonl");
+    fs::remove_file(&list).unwrap();
     world.again().await;
+    eventually(|| fs::read_to_string(&list).ok()?.find(&similar)).await;
     assert_erased(&world, &similar);
     for id in [&held, &pending] {
         world.ask(&["execution", "get", id]);
@@ -239,7 +291,7 @@ async fn only_finished_and_exactly_selected_work_is_erased() {
 
 #[tokio::test]
 async fn an_erased_execution_still_counts_and_is_not_run_again() {
-    let mut world = World::up().await;
+    let world = up_with_small_windows(&AT_ONCE, &[ONLY_HIDES]).await;
     let bundle = world.write_default_bundle();
     let policy = r#"@id("twice") forbid (principal, action, resource) when { context has limits.waits && context.limits.waits.count > 2 };"#;
     fs::write(bundle.join("own.cedar"), policy).unwrap();
@@ -268,9 +320,8 @@ async fn an_erased_execution_still_counts_and_is_not_run_again() {
     };
     let first = id(submit(&world, "always"));
     world.watch(&first).exits(0);
-    stop_when_idle(&world).await;
-    erase(&world, &[&first]).exits(0);
-    world.again().await;
+    world.ask(&request("privacy-1", &[&first]));
+    world.process().line("erased 1 execution,").await;
     submit(&world, "always").exits(1).stderr_has("ERASED");
     world.watch(&id(submit(&world, "if_not_started"))).exits(0);
     world

@@ -46,11 +46,7 @@ async fn service(name: &'static str) -> SocketAddr {
 async fn gateway(intake: SocketAddr, projector: SocketAddr) -> (String, Codes) {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let url = format!("http://{}", listener.local_addr().unwrap());
-    let behind = Upstreams {
-        gate: client::gate::Gate::default(),
-        intake,
-        projector,
-    };
+    let behind = Upstreams { intake, projector };
     // The MCP endpoint has its own HTTP client, which needs the crypto provider that `client` installs.
     let _ = client();
     let agents = McpEndpoint::new(Authorization::new(

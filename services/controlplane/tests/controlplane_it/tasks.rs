@@ -34,7 +34,10 @@ const ATTACKER: &str = "eve@evil.example";
 
 /// An office in which `send` has sensitive inputs, and `get` has a trusted field.
 async fn office() -> Office {
-    let office = Office::open().await;
+    with_task_policy(Office::open().await)
+}
+
+fn with_task_policy(office: Office) -> Office {
     let directory = office.world.write_default_bundle();
     edit_json(directory.join("bundle.json"), |bundle| {
         bundle["tasks"] = json!({

@@ -61,9 +61,9 @@ pub struct Args {
     pub store_key: Option<FileOrOff>,
     #[command(flatten)]
     pub storage: StorageArgs,
-    /// When to erase requested and expired data, which pauses the services: a cron expression in UTC, or `off`; saved
-    /// for later starts [default: daily at 03:00]
-    #[arg(long, value_name = "CRON", conflicts_with = "nats_url", value_parser = super::erasure_schedule::validate)]
+    /// Erase only at these times: a UTC cron expression, or `off`; saved for later starts [default: `auto`, which
+    /// erases requests at once]
+    #[arg(long, value_name = "CRON", value_parser = super::erasure_schedule::validate)]
     pub erase_at: Option<String>,
     /// Address of the API; port 0 picks a free port and reuses it on later starts [default: the previous address,
     /// 127.0.0.1:8080, or a free port]

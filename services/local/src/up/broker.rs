@@ -29,7 +29,6 @@ use super::{
     readiness::{ReadinessCheck, broker_address},
     setup::LocalSetup,
     staging::Staging,
-    store_copy::Store,
     store_key::StoreKey,
 };
 
@@ -133,7 +132,6 @@ pub async fn start(setup: &LocalSetup<'_>, children: &mut Children) -> Result<Br
     migrate_streams(&store)?;
     let staging = Staging::locate(&store, &directory.run(), settings.stream_count()?);
     let key = encryption::prepare(setup, &binary, &store, children).await?;
-    let managed = Store::new(setup, &binary, &store, key.clone())?;
     let loopback = IpAddr::V4(Ipv4Addr::LOCALHOST);
     let reserved =
         addresses::listen(directory, Component::Broker, loopback, None, setup.screen).await?;
@@ -178,7 +176,6 @@ pub async fn start(setup: &LocalSetup<'_>, children: &mut Children) -> Result<Br
         is_managed: true,
         staging: (settings.durability == DurabilityLevel::Disk).then_some(staging),
         live_config: Some(LiveConfig {
-            store: managed,
             config,
             file,
             reloader,
@@ -188,7 +185,6 @@ pub async fn start(setup: &LocalSetup<'_>, children: &mut Children) -> Result<Br
 
 /// The configuration of the running broker.
 pub struct LiveConfig {
-    pub(super) store: Store,
     pub config: ServerConfig,
     file: PathBuf,
     reloader: Reloader,

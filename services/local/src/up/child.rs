@@ -3,7 +3,6 @@
 mod broker_output;
 mod reloader;
 mod supervisor;
-mod suspension;
 
 use std::{
     env, fs, io,
@@ -13,12 +12,12 @@ use std::{
 };
 
 use anyhow::Context as _;
-use client::{failure::Failure, gate::Gate};
+use client::failure::Failure;
 use contracts::event::Service;
 use terminal::screen::Screen;
 use tokio::{
     process::Command,
-    sync::{Notify, watch},
+    sync::{Notify, mpsc, watch},
     task::JoinHandle,
     time::sleep,
 };
@@ -69,6 +68,10 @@ pub struct ChildSpec {
     pub store: Option<PathBuf>,
     /// The service that the child runs, if it is one.
     pub service: Option<Service>,
+    /// Receives the lines of the child's standard output, instead of its log.
+    pub reports: Option<mpsc::Sender<String>>,
+    /// Each notification sends SIGUSR1 to the child, as soon as it is ready.
+    pub run_requests: Arc<Notify>,
 }
 
 impl ChildSpec {
@@ -86,6 +89,8 @@ impl ChildSpec {
             readiness,
             store: None,
             service: None,
+            reports: None,
+            run_requests: Arc::default(),
         }
     }
 }
@@ -98,8 +103,6 @@ pub struct Child {
     state: watch::Receiver<RunState>,
     stop: CancellationToken,
     task: JoinHandle<()>,
-    service: Option<Service>,
-    is_suspended: watch::Sender<bool>,
     reload_requests: Arc<Notify>,
 }
 
@@ -116,7 +119,6 @@ enum Stage {
     Starting,
     Ready,
     Exited,
-    Suspended,
 }
 
 /// All supervised child processes. Brokers are tracked separately because they start first and stop last.
@@ -132,8 +134,6 @@ pub struct Children {
     tasks: Vec<JoinHandle<()>>,
     stop_tasks: CancellationToken,
     service_exits: Arc<Notify>,
-    /// Closed while the services are suspended.
-    pub(super) gate: Gate,
 }
 
 impl Children {
@@ -146,7 +146,6 @@ impl Children {
             others: Vec::new(),
             tasks: Vec::new(),
             service_exits: Arc::default(),
-            gate: Gate::default(),
             stop_tasks: CancellationToken::new(),
         }
     }
@@ -207,7 +206,6 @@ impl Children {
     }
 
     pub async fn stop(self) {
-        self.finish_draining().await;
         self.stop_tasks.cancel();
         for task in self.tasks {
             let _ = task.await;
@@ -229,9 +227,7 @@ impl Children {
         });
         let stop = CancellationToken::new();
         let reload_requests = Arc::new(Notify::new());
-        let is_suspended = watch::Sender::new(false);
         let watcher = Supervisor {
-            is_suspended: is_suspended.clone(),
             screen: self.screen,
             stop: stop.clone(),
             force_stop: self.force_stop.clone(),
@@ -245,8 +241,6 @@ impl Children {
             log: spec.log.clone(),
             screen: self.screen,
             state: run_state,
-            service: spec.service,
-            is_suspended,
             stop,
             task: tokio::spawn(watcher.supervise(spec)),
             reload_requests,
@@ -277,7 +271,7 @@ impl Child {
     pub async fn ready(&self) -> Result<(), Failure> {
         let mut run_state = self.state.clone();
         let reason = tokio::select! {
-            run_state = run_state.wait_for(|run_state| matches!(run_state.stage, Stage::Ready | Stage::Exited)) => match run_state {
+            run_state = run_state.wait_for(|run_state| run_state.stage != Stage::Starting) => match run_state {
                 Ok(run_state) if run_state.stage == Stage::Ready => return Ok(()),
                 Ok(_) | Err(_) => "exited before it was ready".to_owned(),
             },

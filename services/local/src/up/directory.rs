@@ -17,7 +17,7 @@ use journal::layout::StreamCount;
 use ops::{install::DurabilityLevel, users::Passwords};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
-use super::{args::Args, disk};
+use super::{args::Args, disk, erasure_schedule};
 
 /// An example plan. It uses `echo`, which is built into every executor.
 const EXAMPLE: &str = r#"{
@@ -266,29 +266,8 @@ impl Directory {
 
     /// Deletes the read models and empties the process logs, which can repeat the content of events.
     pub(super) fn remove_derived_data(&self) -> anyhow::Result<()> {
-        for (directory, prefix) in [(self.root.clone(), "read-model."), (self.logs(), "")] {
-            for entry in fs::read_dir(&directory)? {
-                let entry = entry?;
-                if entry.file_name().to_string_lossy().starts_with(prefix) {
-                    let file = entry.path();
-                    anyhow::ensure!(
-                        !file.is_symlink(),
-                        "`{}` is a symbolic link: delete it and its target, and repeat the command",
-                        file.display()
-                    );
-                    // A running bridge keeps its log open.
-                    let is_log = file.extension().is_some_and(|it| it == "log");
-                    let removed = if is_log {
-                        File::create(&file).and_then(|it| it.sync_all())
-                    } else {
-                        fs::remove_file(&file)
-                    };
-                    removed.with_context(|| format!("cannot delete `{}`", file.display()))?;
-                }
-            }
-            File::open(directory)?.sync_all()?;
-        }
-        Ok(())
+        clear_files(&self.root, "read-model.")?;
+        clear_files(&self.logs(), "")
     }
 
     fn settings(&self) -> PathBuf {
@@ -347,7 +326,11 @@ impl Settings {
         if let Some(drafter) = &args.drafter {
             settings.drafter = drafter.file()?;
         }
-        settings.erase_at = args.erase_at.clone().or(settings.erase_at);
+        settings.erase_at = args
+            .erase_at
+            .clone()
+            .or(settings.erase_at)
+            .filter(|it| it != erasure_schedule::AUTO);
         settings.serves.extend(args.serves.iter().cloned());
         settings.serves.sort();
         settings.serves.dedup();
@@ -394,6 +377,33 @@ pub fn managed_passwords(data: &Path, context: &Context) -> Option<Passwords> {
     let secrets = data.join(SECRETS).canonicalize().ok()?;
     let is_managed = context.reader.as_ref()?.password_file.starts_with(&secrets);
     is_managed.then_some(Passwords(secrets))
+}
+
+/// Deletes the files whose names start with `prefix`. Logs are emptied instead, because running processes keep them open.
+pub(super) fn clear_files(directory: &Path, prefix: &str) -> anyhow::Result<()> {
+    let mut result = Ok(());
+    for entry in fs::read_dir(directory)? {
+        let entry = entry?;
+        if entry.file_name().to_string_lossy().starts_with(prefix) {
+            result = result.and(clear_file(&entry.path()));
+        }
+    }
+    File::open(directory)?.sync_all()?;
+    result
+}
+
+fn clear_file(file: &Path) -> anyhow::Result<()> {
+    anyhow::ensure!(
+        !file.is_symlink(),
+        "`{}` is a symbolic link: delete it and its target",
+        file.display()
+    );
+    let cleared = if file.extension().is_some_and(|it| it == "log") {
+        File::create(file).and_then(|it| it.sync_all())
+    } else {
+        fs::remove_file(file)
+    };
+    cleared.with_context(|| format!("cannot delete `{}`", file.display()))
 }
 
 /// Reads a JSON file. Returns `None` if it is missing or unreadable.

@@ -7,7 +7,7 @@ use erasure::{outcome::Outcome, selection::Selection, signed::Erasure};
 use super::{
     broker,
     child::Children,
-    directory::{Directory, STORE},
+    directory::STORE,
     encryption,
     setup::LocalSetup,
     storage,
@@ -30,27 +30,11 @@ pub async fn erase(
             "the data directory has no store: specify its broker with `--nats-url`".to_owned(),
         ));
     }
-    erase_store(
-        setup.directory,
-        &Store::new(setup, &binary, &store, key)?,
-        selection,
-        signer,
-        children,
-    )
-    .await
-}
-
-/// No server may be running on the store.
-pub(super) async fn erase_store(
-    directory: &Directory,
-    store: &Store,
-    selection: &Selection,
-    signer: Option<&CheckpointSigner>,
-    children: &Children,
-) -> Result<Outcome, Failure> {
+    let directory = setup.directory;
+    let store = Store::new(setup, &binary, &store, key)?;
     let copy = StoreCopy {
         directory,
-        from: store,
+        from: &store,
         to: store.key.clone(),
     };
     let screen = children.screen();

@@ -1,21 +1,26 @@
 //! The value of `--erase-at`.
 
-use domain::schedule::timing::{Timing, zone};
+use erasure::timing::parse;
 use host::clock::{Ambient as _, System};
 
-/// Parses a cron expression in UTC. Returns `None` for `off`.
-pub(super) fn parse(schedule: &str) -> Result<Option<Timing>, String> {
-    if schedule == "off" {
-        return Ok(None);
-    }
-    let utc = zone("UTC").map_err(|it| it.to_string())?;
-    let timing = Timing::for_new_schedule(schedule, utc).map_err(|it| it.to_string())?;
-    timing
-        .after(System.now())
-        .ok_or("this time never occurs: to disable erasure runs, specify `off`")?;
-    Ok(Some(timing))
-}
+/// Removes a saved schedule.
+pub(super) const AUTO: &str = "auto";
 
 pub(super) fn validate(schedule: &str) -> Result<String, String> {
-    parse(schedule).map(|_| schedule.to_owned())
+    if schedule != AUTO {
+        parse(schedule, System.now())?;
+    }
+    Ok(schedule.to_owned())
+}
+
+pub(super) fn describe(schedule: &str) -> Result<String, String> {
+    let now = System.now();
+    let next = parse(schedule, now)?.and_then(|it| Some(it.format_local(it.after(now)?)));
+    let next = next.map_or_else(
+        || "no runs are scheduled".to_owned(),
+        |it| format!("next run: {it}"),
+    );
+    Ok(format!(
+        "{next}; with `--erase-at {AUTO}`, requests are erased at once"
+    ))
 }

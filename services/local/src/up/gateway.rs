@@ -25,7 +25,6 @@ use axum::{
 use client::{
     api::{self, TokenClient},
     failure::Failure,
-    gate::Gate,
     secrets::random_secret,
 };
 use contracts::{
@@ -80,7 +79,6 @@ static HOP_BY_HOP: [HeaderName; 8] = [
 /// The addresses of the services behind the gateway.
 #[derive(Clone)]
 pub struct Upstreams {
-    pub gate: Gate,
     pub intake: SocketAddr,
     pub projector: SocketAddr,
 }
@@ -97,7 +95,7 @@ impl Upstreams {
     /// Returns a client that calls the services directly.
     pub fn token_client(&self) -> Result<TokenClient, Failure> {
         let [commands, queries] = [self.intake, self.projector].map(|it| format!("http://{it}"));
-        Ok(TokenClient::new(api::client()?, commands, queries).with_gate(self.gate.clone()))
+        Ok(TokenClient::new(api::client()?, commands, queries))
     }
 }
 
@@ -248,7 +246,6 @@ impl Gateway {
         if self.is_encrypted {
             headers.insert(FORWARDED_PROTO.clone(), HeaderValue::from_static("https"));
         }
-        let _in_flight = self.upstreams.gate.enter().await?;
         let pending = timeout(RESPONSE_TIMEOUT, self.client.request(request));
         let response = pending
             .await
@@ -299,9 +296,7 @@ async fn reported_reasons(response: Response) -> Option<String> {
 
 /// Reports ready only if both intake and the projector are ready, because each serves part of the API.
 async fn ready(State(gateway): State<Gateway>) -> (StatusCode, Json<Value>) {
-    let Upstreams {
-        intake, projector, ..
-    } = gateway.upstreams;
+    let Upstreams { intake, projector } = gateway.upstreams;
     let (intake, projector) = tokio::join!(
         gateway.not_ready_reason(intake),
         gateway.not_ready_reason(projector)

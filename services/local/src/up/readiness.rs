@@ -56,10 +56,12 @@ impl ReadinessCheck {
     }
 }
 
-/// Reads a log file, starting at byte offset `from`.
+/// Reads a log file, starting at byte offset `from`, or at the beginning if an erasure has since emptied it.
 pub fn log_since(log: &Path, from: u64) -> io::Result<String> {
     let mut file = File::open(log)?;
-    file.seek(SeekFrom::Start(from))?;
+    if from <= file.metadata()?.len() {
+        file.seek(SeekFrom::Start(from))?;
+    }
     let mut bytes = Vec::new();
     file.read_to_end(&mut bytes)?;
     Ok(String::from_utf8_lossy(&bytes).into_owned())

@@ -5,6 +5,7 @@ use std::{
     fs,
     net::SocketAddr,
     path::{Path, PathBuf},
+    sync::Arc,
 };
 
 use anyhow::Context as _;
@@ -20,6 +21,7 @@ use super::{
     addresses::ANY_ADDRESS,
     child::{ChildSpec, Children, current_executable},
     directory::Directory,
+    erasure_runs::ProjectorLink,
     gateway::Upstreams,
     readiness::ReadinessCheck,
 };
@@ -39,6 +41,8 @@ pub struct ServiceSettings<'a> {
     pub slack: Option<&'a Path>,
     pub console_url: &'a str,
     pub extra_instances: u8,
+    pub erase_at: Option<&'a str>,
+    pub erasure: &'a ProjectorLink,
 }
 
 /// The addresses of the services.
@@ -121,7 +125,6 @@ pub async fn start(
     write_targets(settings.directory, &all)?;
     let address_of = |service| all.get(&service).copied().unwrap_or(ANY_ADDRESS);
     let upstreams = Upstreams {
-        gate: children.gate.clone(),
         intake: address_of(Service::Intake),
         projector: address_of(Service::Projector),
     };
@@ -157,7 +160,7 @@ fn child_spec(
         http,
         address: address_file.clone(),
     };
-    let spec = ChildSpec::new(settings.directory, &instance.name(), readiness, move || {
+    let mut spec = ChildSpec::new(settings.directory, &instance.name(), readiness, move || {
         let mut command = Command::new(&program);
         command.arg0(instance.service.as_str());
         // After a restart, the service must keep the address that its clients know.
@@ -173,10 +176,12 @@ fn child_spec(
                 .envs(env.iter().map(|(name, value)| (*name, value)));
         command
     });
-    ChildSpec {
-        service: Some(instance.service),
-        ..spec
+    spec.service = Some(instance.service);
+    if instance.service == Service::Projector {
+        spec.reports = Some(settings.erasure.reports.clone());
+        spec.run_requests = Arc::clone(&settings.erasure.run_requests);
     }
+    spec
 }
 
 fn environment(settings: &ServiceSettings<'_>, instance: Instance) -> Vec<(&'static str, String)> {
@@ -222,6 +227,8 @@ fn environment(settings: &ServiceSettings<'_>, instance: Instance) -> Vec<(&'sta
             let file = instance.read_model(directory);
             env.push((names::DATABASE_URL, format!("sqlite://{}", file.display())));
             env.push((names::CHECKPOINT_NAME, Checkpoints::default().name));
+            env.push((names::ERASURE_REPORTS, "stdout".to_owned()));
+            env.extend(settings.erase_at.map(|it| (names::ERASE_AT, it.to_owned())));
         }
         Service::Notifier => {
             files.push((names::NOTICES_FILE, settings.notices.map(Path::to_owned)));

@@ -47,7 +47,6 @@ const RUN: &str = "rekey-run";
 const ATTEMPTS_MAX: u32 = 5;
 
 /// A store, and what is needed to start a server on it.
-#[derive(Clone)]
 pub struct Store {
     pub path: PathBuf,
     pub key: Option<StoreKey>,
@@ -72,7 +71,7 @@ impl Store {
         })
     }
 
-    pub(super) fn served_at(&self, url: String, directory: &Directory) -> BrokerSettings {
+    fn served_at(&self, url: String, directory: &Directory) -> BrokerSettings {
         BrokerSettings {
             url,
             tls: NatsTls::default(),

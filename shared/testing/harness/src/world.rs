@@ -78,6 +78,17 @@ impl World {
         Self::launch(up_command(directory.path(), &[]), directory).await
     }
 
+    /// Like [`Self::up_in`], with options and environment variables.
+    pub async fn up_in_with_env(
+        directory: TempDir,
+        options: &[&str],
+        variables: &[(&str, &str)],
+    ) -> Self {
+        let mut command = up_command(directory.path(), options);
+        command.envs(variables.iter().copied());
+        Self::launch(command, directory).await
+    }
+
     async fn launch(command: Command, directory: TempDir) -> Self {
         let up = start(directory.path(), command).await;
         Self { up, directory }
@@ -89,8 +100,14 @@ impl World {
     }
 
     pub async fn again_with(&mut self, options: &[&str]) {
+        self.again_with_env(options, &[]).await;
+    }
+
+    pub async fn again_with_env(&mut self, options: &[&str], variables: &[(&str, &str)]) {
         let directory = self.directory.path();
-        self.up = start(directory, up_command(directory, options)).await;
+        let mut command = up_command(directory, options);
+        command.envs(variables.iter().copied());
+        self.up = start(directory, command).await;
     }
 
     /// Kills `up` with SIGKILL and waits until its services have also exited.

@@ -31,8 +31,12 @@ pub struct EvidenceEntry {
 
 /// Reads an evidence file, regardless of its encoding and line endings.
 pub fn read(path: &Path) -> Result<GetOutput, Failure> {
-    let text = client::input::read_normalized(path)?;
-    serde_json::from_str(&text).map_err(|error| {
+    parse(&client::input::read_normalized(path)?, path)
+}
+
+/// Parses the content of the evidence file at `path`.
+pub fn parse(text: &str, path: &Path) -> Result<GetOutput, Failure> {
+    serde_json::from_str(text).map_err(|error| {
         let file = path.display();
         let is_truncated = error.is_eof();
         let cause = if is_truncated {

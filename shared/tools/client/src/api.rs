@@ -23,7 +23,6 @@ use self::nats::Nats;
 use crate::{
     context::{Context, Identity},
     failure::{ApiRejection, Failure},
-    gate::Gate,
 };
 
 /// A client that has a token but has not looked up its principal and workspace yet.
@@ -35,7 +34,6 @@ pub struct TokenClient {
     token: String,
     /// Whether a request of this client, or of one of its clones, has succeeded.
     has_succeeded: Arc<AtomicBool>,
-    gate: Gate,
 }
 
 /// The principal that a token belongs to, as reported by the control plane.
@@ -54,14 +52,8 @@ impl TokenClient {
             commands_url: commands,
             queries_url: queries,
             token: String::new(),
-            gate: Gate::default(),
             has_succeeded: Arc::default(),
         }
-    }
-
-    #[must_use]
-    pub fn with_gate(self, gate: Gate) -> Self {
-        Self { gate, ..self }
     }
 
     /// Returns a copy of this client that uses a different token.
@@ -114,10 +106,6 @@ impl TokenClient {
 
     /// Sends a request to `url` with the token. An error status is returned as a rejection.
     async fn send(&self, url: &str, request: RequestBuilder) -> Result<Response, Failure> {
-        let _in_flight =
-            self.gate.enter().await.map_err(|it| {
-                Failure::unreachable("the control plane is unavailable", it.detail)
-            })?;
         let response = request.bearer_auth(&self.token).send().await;
         let response = response.map_err(|error| unreachable_error(url, error))?;
         let status = response.status();
@@ -193,7 +181,6 @@ impl Api {
         let queries_url = context.queries_url.as_ref().unwrap_or(&context.url);
         Ok(TokenClient {
             http: client_for(context)?,
-            gate: Gate::default(),
             commands_url: context.url.trim_end_matches('/').to_owned(),
             queries_url: queries_url.trim_end_matches('/').to_owned(),
             token: token.to_owned(),

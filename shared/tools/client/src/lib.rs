@@ -16,7 +16,6 @@ pub mod calls;
 pub mod context;
 pub mod failure;
 pub mod feed;
-pub mod gate;
 pub mod input;
 pub mod retry;
 pub mod secrets;

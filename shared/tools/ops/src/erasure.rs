@@ -73,16 +73,6 @@ pub async fn plan(broker: &BrokerSettings, selection: &Selection) -> Result<Plan
     planned
 }
 
-/// Returns whether any workspace has a retention period or a pending request. Reads only the catalog.
-pub async fn may_be_due(broker: &BrokerSettings) -> Result<bool, Failure> {
-    let journal = log::connect(&broker.required_options(OPERATOR)?).await?;
-    let retention = erasure::rules::retention(journal.as_ref()).await;
-    journal.close().await;
-    Ok(retention?
-        .values()
-        .any(domain::retention::Retention::may_be_due))
-}
-
 /// Checks that a copy has the hash of every event, and lacks only the planned content.
 pub async fn verify(erasure: &Erasure, copy: &BrokerSettings) -> Result<(), Failure> {
     let journal = log::connect(&copy.required_options(OPERATOR)?).await?;

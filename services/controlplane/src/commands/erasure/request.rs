@@ -7,7 +7,8 @@ use contracts::{
     erasure::Target,
     ids::ErasureName,
     operations::erasure::{
-        ErasureCandidate, PreviewInput, PreviewOutput, RequestInput, RequestOutput, TARGETS_MAX,
+        ErasureCandidate, ListInput, ListOutput, PreviewInput, PreviewOutput, RequestInput,
+        RequestOutput, TARGETS_MAX,
     },
     registry::OperationName,
 };
@@ -20,14 +21,14 @@ use terminal::{
 };
 
 use super::describe;
-use crate::{arguments::parse_reason, output::NEXT_RUN};
+use crate::arguments::parse_reason;
 
 #[derive(Debug, clap::Args)]
 #[expect(clippy::struct_excessive_bools, reason = "independent flags")]
 pub struct Args {
     /// Name for the permanent record, such as privacy-12
     name: ErasureName,
-    /// What to erase: an execution's ID, `task:ID` or `message:NUMBER`
+    /// What to erase: an execution's ID, `task:ID`, `schedule:ID` or `message:NUMBER`
     #[arg(value_name = "TARGET", required_unless_present = "containing", value_parser = parse_target)]
     targets: Vec<Target>,
     /// Erase everything that now contains this value; can be repeated
@@ -119,7 +120,9 @@ pub async fn run(session: &Session, args: Args) -> Result<(), Failure> {
     if !args.yes && !selected.is_empty() {
         prompt::confirm(
             screen,
-            &format!("permanently erase {totals}"),
+            &format!(
+                "by default, an erasure takes effect at once, and it cannot be undone\npermanently erase {totals}"
+            ),
             "nothing was requested",
             "request the erasure",
         )?;
@@ -155,11 +158,9 @@ pub async fn run(session: &Session, args: Args) -> Result<(), Failure> {
             "nothing that can be erased was found, so nothing was requested".to_owned(),
         )
     })?;
+    let outlook = outlook(&session.api, args.name, &selected).await;
     screen.print_result(&output, || {
-        format!(
-            "{}\nthe data is still readable, and will be erased {NEXT_RUN}",
-            describe(&output.request)
-        )
+        format!("{}\n{outlook}", describe(&output.request))
     });
     let permanent: Vec<_> = skipped
         .iter()
@@ -173,6 +174,35 @@ pub async fn run(session: &Session, args: Args) -> Result<(), Failure> {
         "the request was stored, but these matches can never be erased: {}",
         permanent.join(", ")
     )))
+}
+
+/// Describes when a stored request takes effect.
+async fn outlook(api: &Api, name: ErasureName, selected: &[ErasureCandidate]) -> String {
+    const USUAL: &str =
+        "becomes unreadable within a minute, and its bytes are deleted within an hour";
+    let input = ListInput {
+        name: Some(name.clone()),
+    };
+    let listed: Result<ListOutput, _> = api.call(OperationName::ErasureList, &input).await;
+    let mut lines = vec![match listed.map(|it| it.delay) {
+        Ok(Some(delay)) => format!("delayed: {}", sanitize_text(&delay)),
+        Ok(None) if selected.iter().any(|it| it.obstacle.is_some()) => {
+            format!("once its obstacles are gone, each target {USUAL}")
+        }
+        Ok(None) => format!("the data {USUAL}"),
+        // The requester may lack `retention.read`.
+        Err(_) => format!("by default, data without obstacles {USUAL}"),
+    }];
+    if selected
+        .iter()
+        .any(|it| matches!(it.id.parse(), Ok(Target::Schedule(_))))
+    {
+        lines.push("however, the bytes of a schedule remain until an operator stops the control plane and runs `erase --due`".to_owned());
+    }
+    lines.push(format!(
+        "for the progress and the receipt, run `erasure show {name}`"
+    ));
+    lines.join("\n")
 }
 
 impl Args {

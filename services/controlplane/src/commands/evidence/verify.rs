@@ -25,6 +25,7 @@ use domain::evidence::{
     checkpoint::{Checkpoint, Verifier},
     consistency,
 };
+use erasure::receipt::Receipt;
 use journal::stored::Entry;
 use policy::bounds;
 use replay::{Proofs, Report, Selection, Source};
@@ -33,7 +34,7 @@ use terminal::{screen::Screen, session::GlobalArgs};
 
 #[derive(Debug, clap::Args)]
 pub struct Args {
-    /// Evidence file written by `evidence get`
+    /// Evidence file, or erasure receipt
     file: PathBuf,
     /// Also verify that the log extends this previously saved checkpoint; without one, a fabricated log cannot be
     /// detected
@@ -64,7 +65,16 @@ struct VerificationResult {
 }
 
 pub async fn run(args: Args, global: &GlobalArgs) -> Result<ExitCode, Failure> {
-    let evidence = evidence::read(&args.file)?;
+    let text = client::input::read_normalized(&args.file)?;
+    if Receipt::from_note(&text).is_some() {
+        if args.checkpoint.is_some() {
+            return Err(Failure::Usage(
+                "a receipt has no checkpoint: omit `--checkpoint`".to_owned(),
+            ));
+        }
+        return super::receipt::verify(&text, &args.keys, global).map(|()| ExitCode::SUCCESS);
+    }
+    let evidence = evidence::parse(&text, &args.file)?;
     let trusted = args.keys.require_trusted(global)?;
     let checkpoint = verify_note(&trusted, &evidence.checkpoint, "the evidence's checkpoint")?;
     check_consistency(&trusted, &checkpoint, &evidence)?;

@@ -1,12 +1,13 @@
-//! Erasure requests, and the runs in which `up` applies them.
+//! Erasure requests, and what keeps them pending.
 
-use std::{future::pending, path::Path, time::Duration};
+use std::path::Path;
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
-use contracts::registry::{OperationName, examples};
-use serde_json::json;
 
-use super::{SUBJECT, assert_erased, contains, echo, erase_command, run_due};
+use super::{
+    DELETES_SOON, ONLY_HIDES, SUBJECT, assert_erased, contains, echo, erase_command, request,
+    run_due, until_completed, up_with_small_windows,
+};
 use crate::{
     backups::{backup, restore},
     cli::{HELLO, assert_contains, run},
@@ -14,17 +15,38 @@ use crate::{
     world::{World, data_in, directory},
 };
 
-fn request<'a>(name: &'a str, selection: &[&'a str]) -> Vec<&'a str> {
-    [
-        &["erasure", "request", name, "--reason", "Privacy", "--yes"],
-        selection,
-    ]
-    .concat()
+/// One request lapses with its principal, and another is cancelled.
+fn request_and_withdraw(world: &World, id: &str) {
+    let token = token_of(&world.ask(&["user", "add", "officer", "--grant", "erasure.request"]));
+    as_user(world, "officer", &token, &["erasure", "search", SUBJECT])
+        .exits(1)
+        .stderr_has("evidence.read");
+    as_user(world, "officer", &token, &request("privacy-2", &[id])).exits(0);
+    world.ask(&["user", "revoke", "officer"]);
+    world
+        .type_in(&["erasure", "show", "privacy-2"])
+        .stdout_has("was revoked");
+    world.ask(&request("privacy-3", &[id]));
+    world
+        .type_in(&[
+            "erasure",
+            "cancel",
+            "privacy-3",
+            "--reason",
+            "password=abc12345",
+        ])
+        .stderr_has("remove the credential");
+    world.ask(&["erasure", "cancel", "privacy-3"]);
+    world
+        .type_in(&request("privacy-3", &[id]))
+        .exits(1)
+        .stderr_has("use a new name");
 }
 
 #[tokio::test]
 async fn a_request_waits_for_its_obstacles_and_lapses_with_its_principal() {
-    let world = World::up().await;
+    let world = up_with_small_windows(&[], &[DELETES_SOON]).await;
+    let processes = world.processes();
     let large = echo(
         &world,
         &format!(
@@ -52,38 +74,16 @@ async fn a_request_waits_for_its_obstacles_and_lapses_with_its_principal() {
         .type_in(&request("qzj-xwv", &["--containing", "Qzj Xwv"]))
         .exits(2);
     assert_contains(&run_due(&world).await, "erased 0 executions");
-    assert!(!world.type_in(&by_value).exits(0).out.contains(SUBJECT));
+    assert!(
+        !world
+            .type_in(&by_value)
+            .exits(0)
+            .stdout_has("delayed: ")
+            .out
+            .contains(SUBJECT)
+    );
 
-    let token = token_of(&world.ask(&["user", "add", "officer", "--grant", "erasure.request"]));
-    as_user(&world, "officer", &token, &["erasure", "search", SUBJECT])
-        .exits(1)
-        .stderr_has("evidence.read");
-    as_user(
-        &world,
-        "officer",
-        &token,
-        &request("privacy-2", &[&similar]),
-    )
-    .exits(0);
-    world.ask(&["user", "revoke", "officer"]);
-    world
-        .type_in(&["erasure", "show", "privacy-2"])
-        .stdout_has("was revoked");
-    world.ask(&request("privacy-3", &[&similar]));
-    world
-        .type_in(&[
-            "erasure",
-            "cancel",
-            "privacy-3",
-            "--reason",
-            "password=abc12345",
-        ])
-        .stderr_has("remove the credential");
-    world.ask(&["erasure", "cancel", "privacy-3"]);
-    world
-        .type_in(&request("privacy-3", &[&similar]))
-        .exits(1)
-        .stderr_has("use a new name");
+    request_and_withdraw(&world, &similar);
     world
         .type_in(&request("privacy-4", &["message:1"]))
         .exits(1)
@@ -106,7 +106,7 @@ async fn a_request_waits_for_its_obstacles_and_lapses_with_its_principal() {
     world
         .type_in(&["erasure", "cancel", "privacy-1"])
         .exits(1)
-        .stderr_has("is completed");
+        .stderr_has("ERASED");
     world
         .type_in(&["report", "erasures"])
         .stdout_has(r#""request","admin","privacy-1: Privacy""#);
@@ -123,58 +123,18 @@ async fn a_request_waits_for_its_obstacles_and_lapses_with_its_principal() {
     // The search index has the similar address in lowercase, which contains the subject's address.
     world.ask(&request("privacy-5", &[&similar]));
     assert_contains(&run_due(&world).await, "erased 1 execution,");
+    for name in ["privacy-1", "privacy-5"] {
+        until_completed(&world, name).await;
+    }
     world.replays_without_differences();
     assert!(!contains(&world.data(), SUBJECT));
-}
-
-#[tokio::test]
-async fn a_run_waits_for_the_calls_in_flight() {
-    /// Longer than an ordinary shutdown waits.
-    const CALL_DURATION: Duration = Duration::from_secs(12);
-    let world = World::up().await;
-    world.ask(&request("privacy-1", &[&echo(&world, SUBJECT)]));
-    let mut manifest = examples::input(OperationName::SkillInstall)["manifest"].take();
-    manifest["skill"] =
-        json!({ "key": "acme.desk", "version": "1.0.0", "entryPoint": "nats:desk" });
-    manifest["metadata"]["actions"] = json!({ "send": { "input": { "type": "object" }, "output": {}, "effect": "write", "risk": "low" } });
-    world.install_skill(&manifest);
-    let (url, password) = (
-        world.context_field("/natsUrl"),
-        world.file("secrets/worker.password"),
-    );
-    let worker =
-        worker::Worker::connect(&url, "worker", password.trim(), worker::Limits::default())
-            .await
-            .unwrap();
-    let (calls, mut called) = tokio::sync::mpsc::unbounded_channel();
-    let send = move |_| {
-        calls.send(()).unwrap();
-        async {
-            tokio::time::sleep(CALL_DURATION).await;
-            Ok(json!({}))
-        }
-    };
-    tokio::spawn(async move { worker.serve("demo", "desk", send, pending()).await });
-    let id = world
-        .submit_blocked(
-            "Send",
-            r#"{"steps": [{"id": "send", "uses": "acme.desk/send"}]}"#,
-        )
-        .await;
-    world.ask(&["execution", "approve", &id, "--yes"]);
-    called.recv().await;
-    world.process().notify();
-    world.process().line("reading all events").await;
-    // The gateway delays this request until the services have resumed.
-    world.run_hello();
-    world.process().line("erased 1 execution,").await;
-    world.watch(&id).exits(0);
-    assert!(called.is_empty());
+    assert_eq!(world.file("erasures.jsonl").lines().count(), 4);
+    assert_eq!(world.processes(), processes);
 }
 
 #[tokio::test]
 async fn a_restore_suspends_erasure_except_for_repetitions() {
-    let world = World::up().await;
+    let world = up_with_small_windows(&[], &[ONLY_HIDES]).await;
     let (erased, cancelled) = (echo(&world, SUBJECT), echo(&world, "Other"));
     world.ask(&request("privacy-1", &[&erased]));
     world.ask(&request("privacy-2", &[&cancelled]));

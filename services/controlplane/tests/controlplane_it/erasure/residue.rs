@@ -1,6 +1,11 @@
 //! Searches files for a value, without using the product's readers.
 
-use std::{fs, io::Read as _, path::Path};
+use std::{
+    fs,
+    io::{BufRead as _, Read as _},
+    iter,
+    path::Path,
+};
 
 use bytes::Bytes;
 use serde::Deserialize;
@@ -22,20 +27,25 @@ pub fn contains(path: &Path, text: &str) -> bool {
 }
 
 fn is_in(bytes: &[u8], text: &str) -> bool {
-    let starts = |magic: &'static [u8]| {
-        (0..bytes.len())
-            .filter(move |it| bytes[*it] == magic[0])
-            .map(|it| &bytes[it..])
-            .filter(move |it| it.starts_with(magic))
-    };
-    String::from_utf8_lossy(bytes).contains(text)
-        || starts(S2_MAGIC)
+    let packed = from_packed(bytes);
+    let table = table_of(bytes).and_then(from_packed);
+    starts(bytes, text.as_bytes()).next().is_some()
+        || starts(bytes, S2_MAGIC)
             .map(from_s2)
-            .chain(starts(PART_MAGIC).filter_map(from_part))
-.chain(from_packed(bytes))
-// The table of a segment follows its length.
-.chain(table_of(bytes).and_then(from_packed))
+            .chain(starts(bytes, PART_MAGIC).filter_map(from_part))
+            .chain(packed)
+            .chain(table)
             .any(|it| is_in(&it, text))
+}
+
+/// Returns every suffix that starts with `prefix`. Unlike a loop over the bytes, `skip_until` is fast in a debug build.
+fn starts<'a>(bytes: &'a [u8], prefix: &'a [u8]) -> impl Iterator<Item = &'a [u8]> {
+    let mut rest = bytes;
+    iter::from_fn(move || {
+        let skipped = rest.skip_until(prefix[0]).unwrap();
+        (skipped > 0).then(|| &bytes[bytes.len() - rest.len() - 1..])
+    })
+    .filter(move |it| it.starts_with(prefix))
 }
 
 fn from_s2(bytes: &[u8]) -> Vec<u8> {
@@ -55,6 +65,7 @@ fn from_part(bytes: &[u8]) -> Option<Vec<u8>> {
     lz4_flex::block::decompress(&part.events, part.length).ok()
 }
 
+/// The table of a segment follows its length.
 fn table_of(segment: &[u8]) -> Option<&[u8]> {
     let (length, rest) = segment.split_first_chunk()?;
     rest.get(..usize::try_from(u64::from_be_bytes(*length)).ok()?)

@@ -2,17 +2,20 @@
 
 use std::path::Path;
 
-use super::{SUBJECT, assert_erased, contains, echo, erase, erase_command, stop_when_idle};
+use super::{
+    ONLY_HIDES, SUBJECT, assert_erased, contains, echo, erase, erase_command, run_due,
+    stop_when_idle, up_with_small_windows,
+};
 use crate::{
     backups::{backup, restore},
-    cli::{HELLO, edit_json, run},
+    cli::{HELLO, assert_contains, edit_json, run},
     users::{as_user, token_of},
     world::{World, data_in, directory, type_in},
 };
 
 #[tokio::test]
 async fn data_expires_unless_a_legal_hold_covers_it() {
-    let mut world = World::up().await;
+    let mut world = up_with_small_windows(&[], &[]).await;
     let [expired, held, added] = [(); 3].map(|()| echo(&world, SUBJECT));
     for id in [&held, &added] {
         world.ask(&["retention", "hold", "case-1", "--execution", id]);
@@ -33,7 +36,7 @@ async fn data_expires_unless_a_legal_hold_covers_it() {
         .exits(1)
         .stdout_has("legal hold `case-2`");
 
-    world.again().await;
+    world.again_with_env(&[], &[ONLY_HIDES]).await;
     world.ask(&["retention", "release", "case-2", "--reason", "Settled"]);
     world
         .type_in(&["retention", "set", "3m"])
@@ -43,11 +46,16 @@ async fn data_expires_unless_a_legal_hold_covers_it() {
         .type_in(&["retention", "set", "7y"])
         .stdout_has("2557d");
     world.ask(&["retention", "set", "1s", "--force"]);
+    assert_contains(&run_due(&world).await, "run finished");
+    assert_erased(&world, &expired);
+    world
+        .type_in(&["retention", "show"])
+        .stdout_has("are due for deletion by");
     world.stop().await;
     erase(&world, &["--due"])
         .exits(0)
         .stdout_has("legal hold `case-1`");
-    erase(&world, &["--containing", SUBJECT])
+    erase(&world, &["--containing", SUBJECT, "--dry-run"])
         .exits(1)
         .stderr_has("2 selected items");
 
@@ -68,9 +76,9 @@ async fn data_expires_unless_a_legal_hold_covers_it() {
     ]);
     world.replays_without_differences();
     world.stop().await;
-    erase(&world, &["--due"])
+    erase(&world, &["--due", "--dry-run"])
         .exits(0)
-        .stdout_has("nothing was erased");
+        .stdout_has("would erase 0 executions");
 }
 
 #[tokio::test]

@@ -3,16 +3,19 @@
 use std::{fs, path::Path, process::Command};
 
 use journal::{
+    archive::WindowSize,
     broker::ACCOUNT,
     generation::{Binding, Generation, Settings},
-    layout::ARCHIVE,
+    jetstream::{ConnectOptions, InstallOptions, install},
+    layout::{ARCHIVE, StreamCount},
 };
+use local::up::{self as local_up, directory::Directory};
 use serde_json::{Value, json};
 use testkit::nats::NatsServer;
 
 use super::{
-    SUBJECT, assert_erased, cluster::archive, contains, echo, erase, erase_command, run_due,
-    stop_when_idle,
+    DELETES_SOON, SUBJECT, assert_erased, cluster::archive, contains, echo, erase, erase_command,
+    request, run_due, stop_when_idle, until_completed,
 };
 use crate::{
     agent::eventually,
@@ -31,6 +34,28 @@ async fn serve(store: &Path) -> NatsServer {
         store.display()
     ))
     .await
+}
+
+/// Starts a control plane whose erasures need little padding.
+pub async fn up_with_small_windows(options: &[&str], variables: &[(&str, &str)]) -> World {
+    let directory = directory();
+    let data = data_in(directory.path());
+    local_up::directory::Settings::load_or_create(
+        &Directory::open(&data).unwrap(),
+        &local_up::Args::default(),
+    )
+    .unwrap();
+    let server = serve(&data.join("broker/data")).await;
+    let streams = InstallOptions {
+        archive_window: WindowSize::try_new(64).unwrap(),
+        ..InstallOptions::new(StreamCount::ONE)
+    };
+    install(&ConnectOptions::new(&server.url(), "installer"), streams)
+        .await
+        .unwrap();
+    server.process().term();
+    server.process().wait(STOP_WITHIN).await;
+    World::up_in_with_env(directory, options, variables).await
 }
 
 /// Moves the first windows, of five events each, to the broker's archive. The log must have no storage yet.
@@ -135,28 +160,20 @@ async fn erasure_covers_the_storage_wherever_it_is() {
     world.again().await;
     assert!(!world.path("storage").exists());
     assert_erased(&world, &large);
-    world.ask(&[
-        "erasure",
-        "request",
-        "privacy-1",
-        &later,
-        "--reason",
-        "Privacy",
-        "--yes",
-    ]);
+    world.ask(&request("privacy-1", &[&later]));
     world.stop().await;
 
     fs::rename(&storage, &unmounted).unwrap();
     fs::write(&storage, "").unwrap();
     erase(&world, &["--due"]).exits(1);
-    world.again().await;
+    world.again_with_env(&[], &[DELETES_SOON]).await;
     world.process().line("nothing is backed up").await;
     assert_contains(&run_due(&world).await, "run failed");
-    assert!(!world.process().output().concat().contains("pausing"));
+    assert_eq!(found(unmounted.as_ref()), [false, false, true]);
     fs::remove_file(&storage).unwrap();
     fs::rename(&unmounted, &storage).unwrap();
-    assert_eq!(found(storage.as_ref()), [false, false, true]);
-    assert_contains(&run_due(&world).await, "erased 1 execution,");
+    world.process().notify();
+    until_completed(&world, "privacy-1").await;
     assert_eq!(found(storage.as_ref()), [false; 3]);
     world.replays_without_differences();
 }

@@ -2,17 +2,19 @@
 
 use serde_json::json;
 
-use super::{Task, office};
+use super::{Task, office, with_task_policy};
 use crate::{
-    agent::{assert_status, pending},
-    erasure::{erase, stop_when_idle},
-    store_encryption::contains,
+    agent::{Office, assert_status, pending},
+    erasure::{
+        AT_ONCE, DELETES_SOON, erase, request, residue::contains, stop_when_idle,
+        storage::up_with_small_windows, until_completed,
+    },
     users::as_user,
 };
 
 #[tokio::test]
 async fn a_task_is_erased_whole_once_it_has_ended() {
-    let mut office = office().await;
+    let mut office = with_task_policy(Office::open_in(up_with_small_windows(&[], &[]).await));
     let task = Task::open(&office, &[]).await;
     task.read("Unrelated", "bob@example.com").await;
     let call = task
@@ -34,14 +36,12 @@ async fn a_task_is_erased_whole_once_it_has_ended() {
     erase(world, &["--task", &id])
         .exits(1)
         .stdout_has_all(&["still open", "nothing was erased"]);
-    world.again().await;
+    world.again_with_env(&AT_ONCE, &[DELETES_SOON]).await;
+    world.ask(&request("privacy-1", &["--containing", "customer-4711"]));
     world.ask(&["task", "close", &id]);
-    stop_when_idle(world).await;
-    erase(world, &["--containing", "customer-4711"])
-        .exits(0)
-        .stdout_has("2 executions, 1 task");
+    world.process().line("2 executions, 1 task").await;
+    until_completed(world, "privacy-1").await;
     assert!(!contains(&world.data(), super::REQUEST));
-    world.again().await;
     world
         .type_in(&["task", "show", &id])
         .exits(1)

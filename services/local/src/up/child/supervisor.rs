@@ -11,11 +11,11 @@ use std::{
     time::Duration,
 };
 
-use contracts::event::Service;
-use edge::serve::EXECUTOR_DRAIN_TIMEOUT;
 use terminal::screen::Screen;
 use tokio::{
-    sync::{Notify, watch},
+    io::{AsyncBufReadExt as _, BufReader},
+    process::ChildStdout,
+    sync::{Notify, mpsc, watch},
     time::{Instant, sleep, timeout},
 };
 use tokio_util::sync::CancellationToken;
@@ -45,24 +45,13 @@ pub(super) struct Supervisor {
     pub state_sender: watch::Sender<RunState>,
     pub service_exits: Arc<Notify>,
     pub reload_requests: Arc<Notify>,
-    pub is_suspended: watch::Sender<bool>,
 }
 
 impl Supervisor {
     pub async fn supervise(self, spec: ChildSpec) {
         let mut wait = RESTART_DELAY_MIN;
         let mut down_since = None;
-        loop {
-            if *self.is_suspended.borrow() {
-                self.state_sender
-                    .send_modify(|it| it.stage = Stage::Suspended);
-                self.stop
-                    .run_until_cancelled(self.until_suspended(false))
-                    .await;
-            }
-            if self.stop.is_cancelled() {
-                return;
-            }
+        while !self.stop.is_cancelled() {
             let started_at = Instant::now();
             let log_from = fs::metadata(&spec.log).map_or(0, |log| log.len());
             self.state_sender.send_replace(RunState {
@@ -70,7 +59,7 @@ impl Supervisor {
                 log_offset: log_from,
             });
             let Some(end) = self.run(&spec, log_from, &mut down_since).await else {
-                continue;
+                return;
             };
             self.state_sender
                 .send_modify(|run_state| run_state.stage = Stage::Exited);
@@ -104,7 +93,7 @@ impl Supervisor {
         }
     }
 
-    /// Runs the child once and describes how it ended. Returns `None` if it was stopped or suspended.
+    /// Runs the child once and describes how it ended. Returns `None` if it was stopped.
     async fn run(
         &self,
         spec: &ChildSpec,
@@ -119,7 +108,7 @@ impl Supervisor {
         let serve = async {
             self.report_when_ready(spec, log_from, down_since).await;
             // Until it is ready, the child may have no handler for the signal.
-            self.forward_reload_requests(pid).await
+            self.forward_signals(spec, pid).await
         };
         let end = tokio::select! {
             end = process.wait() => Some(describe_exit(end)),
@@ -130,15 +119,6 @@ impl Supervisor {
                 let _ = process.kill().await;
                 Some("stopped after a storage failure".to_owned())
             }
-            () = self.until_suspended(true) => {
-                if spec.service == Some(Service::Executor) {
-                    signal(pid, libc::SIGUSR1);
-                    let drained = timeout(EXECUTOR_DRAIN_TIMEOUT, process.wait());
-                    self.stop.run_until_cancelled(drained).await;
-                }
-                self.terminate(&mut process).await;
-                None
-            }
             () = self.stop.cancelled() => {
                 self.terminate(&mut process).await;
                 None
@@ -148,14 +128,6 @@ impl Supervisor {
             output.finish().await;
         }
         end
-    }
-
-    async fn until_suspended(&self, wanted: bool) {
-        let _ = self
-            .is_suspended
-            .subscribe()
-            .wait_for(|it| *it == wanted)
-            .await;
     }
 
     /// Waits until a broker has had a storage failure and its disk has free space. Until then, it can still serve
@@ -195,10 +167,12 @@ impl Supervisor {
         }
     }
 
-    async fn forward_reload_requests(&self, pid: Option<u32>) -> Infallible {
+    async fn forward_signals(&self, spec: &ChildSpec, pid: Option<u32>) -> Infallible {
         loop {
-            self.reload_requests.notified().await;
-            signal(pid, libc::SIGHUP);
+            tokio::select! {
+                () = self.reload_requests.notified() => signal(pid, libc::SIGHUP),
+                () = spec.run_requests.notified() => signal(pid, libc::SIGUSR1),
+            }
         }
     }
 
@@ -229,10 +203,14 @@ fn spawn(spec: &ChildSpec) -> io::Result<(tokio::process::Child, Option<BrokerOu
         Some(_) => Stdio::piped(),
         None => log.try_clone()?.into(),
     };
+    let stdout = match spec.reports {
+        Some(_) => Stdio::piped(),
+        None => log.try_clone()?.into(),
+    };
     let mut command = (spec.command)();
     command
         .stdin(Stdio::null())
-        .stdout(log.try_clone()?)
+        .stdout(stdout)
         .stderr(stderr)
         // Use a separate process group, so that Ctrl-C reaches only this process, which stops its children in
         // order.
@@ -241,7 +219,20 @@ fn spawn(spec: &ChildSpec) -> io::Result<(tokio::process::Child, Option<BrokerOu
     die_with_parent(&mut command);
     let mut process = command.spawn()?;
     let output = process.stderr.take().map(|it| BrokerOutput::copy(it, log));
+    if let Some(stdout) = process.stdout.take()
+        && let Some(reports) = &spec.reports
+    {
+        tokio::spawn(forward_lines(stdout, reports.clone()));
+    }
     Ok((process, output))
+}
+
+async fn forward_lines(stdout: ChildStdout, reports: mpsc::Sender<String>) {
+    let mut lines = BufReader::new(stdout).lines();
+    while let Ok(Some(line)) = lines.next_line().await {
+        // The receiver stops before the child does.
+        let _ = reports.send(line).await;
+    }
 }
 
 #[expect(unsafe_code, reason = "tokio can only send SIGKILL")]

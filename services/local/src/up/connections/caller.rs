@@ -97,7 +97,6 @@ impl Session {
         input: Option<&Value>,
     ) -> Result<T, Rejection> {
         let unavailable = |_| Problem::of(Code::ServiceUnavailable);
-        let _in_flight = self.upstreams.gate.enter().await?;
         let url = format!("http://{service}/v1/{name}");
         let client = api::client()?;
         let request = match input {

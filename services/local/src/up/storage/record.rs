@@ -19,7 +19,7 @@ use crate::up::{
     store_key::{KeyRecord, require_outside},
 };
 
-const FILE: &str = "storage.json";
+const FILE: &str = Binding::DATA_DIRECTORY_FILE;
 
 #[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]

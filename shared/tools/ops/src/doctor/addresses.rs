@@ -152,7 +152,7 @@ pub fn evaluate(probes: &[Probe]) -> Vec<Finding> {
             ),
             Reply::NoResponse(cause) if service_name.contains("executor") => Finding::problem(
 format!("{service_name} is not responding at {url}: {cause}"),
-"unless an erasure run is in progress, start it or check network access; if it exited, its log shows why"),
+"start it or check network access; if it exited, its log shows why"),
 Reply::NoResponse(cause) => Finding::problem(
                 format!("{service_name} is not responding at {url}: {cause}"),
                 "start it or check network access; if it exited, its log shows why",

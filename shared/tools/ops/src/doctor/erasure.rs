@@ -17,7 +17,7 @@ use serde_json::json;
 
 use super::{finding::Finding, setup::Setup};
 
-/// Two daily runs.
+/// Allows for two daily runs, and for ordinary obstacles such as a pending approval.
 const OVERDUE_AFTER_MS: u64 = 48 * 60 * 60 * 1000;
 
 /// Returns `None` if the queries fail, because the address checks report that.
@@ -34,10 +34,18 @@ pub async fn check(setup: &Setup) -> Option<Vec<Finding>> {
     let overdue = requests.items.iter().filter(|it| {
         !it.pending.is_empty() && System.now().since_ms(it.requested_at) > OVERDUE_AFTER_MS
     });
-    let overdue = overdue.map(|it| Finding::warning(
-        format!("the erasure request `{}` has been pending since {}", it.name, it.requested_at),
-        format!("check `erasure show {}`; if it has no obstacles, check `up --erase-at` or run `erase --due`", it.name),
-    ));
+    let overdue = overdue.map(|it| {
+        Finding::warning(
+            format!(
+                "the erasure request `{}` has been pending since {}",
+                it.name, it.requested_at
+            ),
+            format!(
+                "its pending data is still readable: `erasure show {}` reports why",
+                it.name
+            ),
+        )
+    });
     let restored = retention
         .legal_holds
         .iter()
@@ -52,8 +60,37 @@ pub async fn check(setup: &Setup) -> Option<Vec<Finding>> {
         )
     });
     let mut findings: Vec<_> = overdue.chain(restored).collect();
+    findings.extend(check_progress(&requests, &retention));
     findings.extend(check_expiry(&api, &retention).await);
     Some(findings)
+}
+
+fn check_progress(requests: &ListOutput, retention: &RetentionOutput) -> Option<Finding> {
+    let delay = requests.delay.as_deref();
+    let Some(deadline) = retention.delete_by else {
+        let text = if requests.items.iter().any(|it| !it.pending.is_empty()) {
+            "data whose erasure was requested is still readable"
+        } else {
+            retention
+                .keep_ms
+                .map(|_| "the erasure of expired data is delayed")?
+        };
+        return Some(Finding::warning(text, delay?));
+    };
+    if deadline < System.now() {
+        return Some(Finding::warning(
+            format!(
+                "erased data is unreadable, but the deletion of its bytes has been overdue since {deadline}"
+            ),
+            delay.unwrap_or("check the projector's log"),
+        ));
+    }
+    let text =
+        format!("erased data is unreadable, and its bytes are due for deletion by {deadline}");
+    Some(match delay {
+        Some(delay) => Finding::warning(text, delay),
+        None => Finding::ok(text),
+    })
 }
 
 async fn check_expiry(api: &Api, retention: &RetentionOutput) -> Option<Finding> {
@@ -75,7 +112,7 @@ async fn check_expiry(api: &Api, retention: &RetentionOutput) -> Option<Finding>
             count(old.total, "stored execution")
         ),
         format!(
-            "check that erasure runs take place, and find obstacles with `erasure request check {example} --dry-run`"
+            "check `up --erase-at`, and find obstacles with `erasure request check {example} --dry-run`"
         ),
     ))
 }

@@ -1,0 +1,33 @@
+//! `evidence verify`, for the receipt of an erasure request.
+
+use audit::checkpoint::Keys;
+use client::failure::Failure;
+use erasure::receipt::Receipt;
+use terminal::{screen::count, session::GlobalArgs};
+
+pub(super) fn verify(note: &str, keys: &Keys, global: &GlobalArgs) -> Result<(), Failure> {
+    let trusted = keys.require_trusted(global)?;
+    let receipt =
+        Receipt::verify(note, &trusted).map_err(|it| Failure::Unsuccessful(it.to_string()))?;
+    global.screen().print_result(&receipt, || render(&receipt));
+    Ok(())
+}
+
+fn render(receipt: &Receipt) -> String {
+    let mut lines = vec![
+        format!(
+            "valid receipt for the erasure request `{}` in `{}`",
+            receipt.name, receipt.workspace
+        ),
+        format!(
+            "  requested by {} at {}",
+            receipt.requested_by, receipt.requested_at
+        ),
+        format!("  unreadable since {}", receipt.erased_at),
+        format!("  bytes deleted at {}", receipt.completed_at),
+        format!("{}:", count(receipt.targets.len() as u64, "target")),
+    ];
+    lines.extend(receipt.targets.iter().map(|it| format!("  {it}")));
+    lines.push("the receipt is the signer's statement, and does not cover full backups, exports or other copies".to_owned());
+    lines.join("\n")
+}
