@@ -209,6 +209,19 @@ async function retentionAndErasure({ page, base, api, tokens, submit, checkPage 
   await button(page, 'Release…').click();
   await confirm(page, 'Release legal hold');
   assert.deepEqual((await api('retention.get')).legalHolds, []);
+
+  await api('erasure.request', {
+    name: 'privacy-13',
+    reason: 'Ticket 882',
+    targets: [`execution:${executionId}`],
+  });
+}
+
+/** Runs last, so that the other steps overlap with the wait for `privacy-13`. */
+async function erasureProgress({ page, base }) {
+  await page.goto(`${base}/admin?section=erasure`);
+  await page.getByText('Its bytes are due for deletion by').waitFor();
+  assert.equal(await button(page, 'Cancel request…').count(), 0);
 }
 
 async function narrowRoles({ api, open }) {
@@ -246,6 +259,7 @@ await story({
       retentionAndErasure,
       narrowRoles,
       standingApprovals,
+      erasureProgress,
     ]) {
       await step({ ...plane, page, api, submit });
     }

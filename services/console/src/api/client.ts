@@ -1,3 +1,4 @@
+import { saveFile } from '../save-file';
 import { Store } from '../store';
 import { type Json, parseJson, stringifyJson } from './json';
 import type { Finding, Me, Operation, Output } from './types';
@@ -88,12 +89,7 @@ export async function request<Name extends Operation>(
 
 /** Saves a response to a file, byte for byte. */
 export async function download(path: string, name: string) {
-  const url = URL.createObjectURL(new Blob([await requestText('GET', path)], { type: 'application/json' }));
-  const anchor = document.createElement('a');
-  anchor.href = url;
-  anchor.download = name;
-  anchor.click();
-  URL.revokeObjectURL(url);
+  saveFile(name, await requestText('GET', path), 'application/json');
 }
 
 async function requestText(

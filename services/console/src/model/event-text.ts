@@ -136,6 +136,8 @@ export function describeEvent(entry: HistoryEvent): string {
       return 'cancelled an erasure';
     case 'policy.erasure.recorded':
       return 'Data erased';
+    case 'policy.erasure.completed':
+      return 'Bytes of erased data deleted';
     case 'policy.retention.changed':
       return 'changed retention';
     case 'policy.refused':

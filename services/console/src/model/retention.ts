@@ -53,11 +53,15 @@ export function recordName(name: string, searched: string[] = []): string {
 export function parseTargets(text: string): string[] {
   return splitList(text.toLowerCase()).map((word) => {
     const target = word.includes(':') ? word : `execution:${word}`;
-    if (/^((execution|task):[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12}|message:[1-9]\d*)$/.test(target))
+    if (
+      /^((execution|task):[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12}|schedule:[a-z\d-]{1,63}|message:[1-9]\d*)$/.test(
+        target,
+      )
+    )
       return target;
     throw new InvalidField(
       'targets',
-      `Invalid ID \`${word}\`: enter an execution ID, task:ID or message:NUMBER.`,
+      `Invalid ID \`${word}\`: enter an execution ID, task:ID, schedule:ID or message:NUMBER.`,
     );
   });
 }

@@ -3,6 +3,7 @@ import { me } from '../api/client';
 import { inWorkspace } from '../api/workspace';
 import { countOf } from '../model/count';
 import { type CsvRow, EXPORT_ROWS_MAX, localTime, toCsv } from '../model/csv';
+import { saveFile } from '../save-file';
 import { useSubmit } from './use-submit';
 
 type Rows = Iterable<CsvRow> | AsyncIterable<CsvRow>;
@@ -35,7 +36,11 @@ export function ExportButton({ name, rows }: Props) {
     if (collected.length === 0) return setStatus('Nothing to export');
 
     const day = localTime(new Date()).slice(0, 10);
-    save(`${name}-${day}${isTruncated ? '-partial' : ''}.csv`, toCsv(collected));
+    saveFile(
+      `${name}-${day}${isTruncated ? '-partial' : ''}.csv`,
+      toCsv(collected),
+      'text/csv;charset=utf-8',
+    );
     const count = countOf(collected.length, 'row');
     setStatus(
       isTruncated
@@ -64,11 +69,3 @@ export function ExportButton({ name, rows }: Props) {
 /** Returns a link to a console page that works from a file, in the current workspace. */
 export const absoluteLink = (path: string) =>
   location.origin + inWorkspace(location.origin + path, me.value?.workspace ?? '');
-
-function save(fileName: string, text: string) {
-  const anchor = document.createElement('a');
-  anchor.href = URL.createObjectURL(new Blob([text], { type: 'text/csv;charset=utf-8' }));
-  anchor.download = fileName;
-  anchor.click();
-  URL.revokeObjectURL(anchor.href);
-}

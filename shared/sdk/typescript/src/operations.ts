@@ -1174,16 +1174,20 @@ export interface ErasureCancelInput {
 export type ErasureStatus = "pending" | "completed" | "cancelled";
 
 export interface ErasureRequest {
+  /** The deadline for deleting the bytes of the erased targets. Omitted once they are deleted. */
+  deleteBy?: string;
   /** The number of targets that have been erased. */
   erased: number;
   name: string;
+  /** The targets that are still readable. */
   pending: string[];
   reason: string;
   requestedAt: string;
   /** The principal that first made the request. */
   requestedBy: string;
+  /** A request is `pending` until the bytes of all its targets are deleted. */
   status: ErasureStatus;
-  /** The time of the last extension, erasure or cancellation. */
+  /** The time of the last extension, erasure, deletion or cancellation. */
   updatedAt: string;
 }
 
@@ -1218,10 +1222,14 @@ export interface ErasureCandidate {
 }
 
 export interface ErasureListOutput {
+  /** Why nothing can be erased now, or why erased bytes cannot be deleted. */
+  delay?: string;
   items: ErasureRequest[];
   obstacles?: ErasureCandidate[];
   /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
   position?: string;
+  /** The signed receipt of the request `name`, once it is completed. */
+  receipt?: string;
 }
 
 /**
@@ -1229,7 +1237,10 @@ export interface ErasureListOutput {
  * Specify either `containing` or `targets`. Not in the reference contract.
  */
 export interface ErasurePreviewInput {
-  /** Values of 4 to 256 characters. A search also requires the grants `evidence.read` and `execution.read`. */
+  /**
+   * Values of up to 256 characters. One shorter than 4 only matches a requester or an end user. A search also requires
+   * the grants `evidence.read` and `execution.read`.
+   */
   containing?: string[];
   cursor?: string;
   /** Whether to ignore unknown outcomes and open incidents. */
@@ -1248,8 +1259,8 @@ export interface ErasurePreviewOutput {
 }
 
 /**
- * `controlPlane.erasure.request`: Requests an erasure, or extends the pending request with this name. The data remains
- * until the next erasure run. Not in the reference contract.
+ * `controlPlane.erasure.request`: Requests an erasure, or extends the pending request with this name. By default, the
+ * data is unreadable within a minute, and its bytes are deleted within an hour. Not in the reference contract.
  */
 export interface ErasureRequestInput {
   /** Whether to erase executions that have an unknown outcome or an open incident. */
@@ -3732,6 +3743,8 @@ export interface PlacedLegalHold {
 }
 
 export interface RetentionGetOutput {
+  /** The earliest deadline for deleting the bytes of erased data. Omitted if none remain. */
+  deleteBy?: string;
   /** Omitted if everything is kept. */
   keepMs?: number;
   /** When data of this workspace was last erased. */
@@ -3754,6 +3767,8 @@ export interface RetentionHoldInput {
 }
 
 export interface RetentionHoldOutput {
+  /** The earliest deadline for deleting the bytes of erased data. Omitted if none remain. */
+  deleteBy?: string;
   /** Omitted if everything is kept. */
   keepMs?: number;
   /** When data of this workspace was last erased. */
@@ -3770,6 +3785,8 @@ export interface RetentionReleaseInput {
 }
 
 export interface RetentionReleaseOutput {
+  /** The earliest deadline for deleting the bytes of erased data. Omitted if none remain. */
+  deleteBy?: string;
   /** Omitted if everything is kept. */
   keepMs?: number;
   /** When data of this workspace was last erased. */
@@ -3780,8 +3797,8 @@ export interface RetentionReleaseOutput {
 }
 
 /**
- * `controlPlane.retention.set`: Sets how long the workspace keeps finished executions and tasks. They are erased in the
- * first erasure run after they expire. Not in the reference contract.
+ * `controlPlane.retention.set`: Sets how long the workspace keeps finished executions and tasks. By default, expired
+ * data is erased daily. Not in the reference contract.
  */
 export interface RetentionSetInput {
   /** The period after the last event. If omitted, everything is kept. */
@@ -3790,6 +3807,8 @@ export interface RetentionSetInput {
 }
 
 export interface RetentionSetOutput {
+  /** The earliest deadline for deleting the bytes of erased data. Omitted if none remain. */
+  deleteBy?: string;
   /** Omitted if everything is kept. */
   keepMs?: number;
   /** When data of this workspace was last erased. */

@@ -119,9 +119,16 @@ export function ErasureMatches({
           close={() => setConfirming(false)}
         >
           <p>
-            The next erasure run erases <b>{countOf(executions, 'execution')}</b> in full, including any data
-            about other people. You can cancel the request until then. Backups and exports are not affected.
+            This erases <b>{countOf(executions, 'execution')}</b> in full, including any data about other
+            people.
+            <b> By default, it takes effect at once. It cannot be undone.</b> Earlier full backups and exports
+            are not affected.
           </p>
+          {selected.some(({ id }) => id.startsWith('schedule:')) && (
+            <p class="note">
+              A schedule becomes unreadable, but only an operator can delete its bytes, offline.
+            </p>
+          )}
           {includeUnresolved && (
             <p class="note">Executions with an unknown outcome or an open incident are erased too.</p>
           )}

@@ -53,7 +53,6 @@ export function ErasureSearch({
     <FormDialog title="Find data to erase" confirm="Find data" action={search} close={close}>
       <p>
         First delete the person’s data in your tools, or it may be recorded again. The search erases nothing.
-        It reads the whole log, which can take a while.
       </p>
       {maySearch && (
         <TextField
@@ -66,7 +65,7 @@ export function ErasureSearch({
       <TextField
         name="targets"
         label={maySearch ? 'IDs (optional)' : 'IDs'}
-        hint="One per line: an execution ID, task:ID or message:NUMBER."
+        hint="One per line: an execution ID, task:ID, schedule:ID or message:NUMBER."
         isMultiline
       />
       <label class="check">

@@ -9,10 +9,12 @@ import { EmptyState, useLoad } from '../../parts/load';
 import { LoadStatus, Row, Section } from '../../parts/settings';
 import { Timestamp } from '../../parts/time';
 import { Message, UntrustedText } from '../../parts/untrusted-text';
+import { useSubmit } from '../../parts/use-submit';
 import { WhoCan } from '../../parts/who-can';
+import { saveFile } from '../../save-file';
 import { ErasureMatches } from './erasure-matches';
 import { ErasureSearch, type Matches } from './erasure-search';
-import { PermanentReason, TargetLink } from './records';
+import { DeletionDeadline, PermanentReason, TargetLink } from './records';
 
 const TONES = { pending: 'active', completed: 'done', cancelled: 'idle' } as const;
 
@@ -21,7 +23,6 @@ export function Erasure() {
   const [matches, setMatches] = useState<Matches>();
   const [cancelling, setCancelling] = useState('');
   const requests = useLoad('erasures', (signal) => invoke('erasure.list', {}, signal));
-  // An erasure run restarts the services.
   useFeed({
     onEvents: (events) => events.some(({ type }) => type.includes('.erasure.')) && requests.reload(),
     restart: requests.reload,
@@ -34,7 +35,7 @@ export function Erasure() {
       )}
       <Section
         title="Erasure requests"
-        about="Data remains readable until the next erasure run removes it permanently."
+        about="By default, data becomes unreadable within a minute, and its bytes are deleted within an hour."
         controls={
           !mayRequest ? (
             <WhoCan grant="erasure.request" to="erase data" />
@@ -48,6 +49,13 @@ export function Erasure() {
         }
       >
         <LoadStatus of={requests} />
+        {requests.value?.delay && (
+          <p class="settings-row" role="status">
+            <span>
+              <b>Delayed:</b> <Message text={requests.value.delay} />
+            </span>
+          </p>
+        )}
         {requests.value?.items.length === 0 && <EmptyState title="No erasure requests" />}
         <ul>
           {requests.value?.items.map((request) => (
@@ -56,16 +64,20 @@ export function Erasure() {
               tone={TONES[request.status]}
               title={request.name}
               controls={
-                mayRequest &&
-                request.status === 'pending' && (
-                  <button type="button" onClick={() => setCancelling(request.name)}>
-                    Cancel request…
-                  </button>
+                request.status === 'completed' ? (
+                  <ReceiptButton name={request.name} />
+                ) : (
+                  mayRequest &&
+                  request.pending.length > 0 && (
+                    <button type="button" onClick={() => setCancelling(request.name)}>
+                      Cancel request…
+                    </button>
+                  )
                 )
               }
             >
               <p class="facts">
-                <b>{request.status}</b>
+                <b>{request.deleteBy && request.pending.length === 0 ? 'deleting' : request.status}</b>
                 <span>
                   <UntrustedText text={request.reason} />
                 </span>
@@ -74,7 +86,13 @@ export function Erasure() {
                 </span>
                 <span>{countOf(request.erased, 'item')} erased</span>
               </p>
-              {request.status === 'pending' && <Pending name={request.name} targets={request.pending} />}
+              {request.deleteBy && <DeletionDeadline at={request.deleteBy} />}
+              {request.status === 'completed' && (
+                <p>
+                  The bytes were deleted: <Timestamp at={request.updatedAt} />
+                </p>
+              )}
+              {request.pending.length > 0 && <Pending name={request.name} targets={request.pending} />}
             </Row>
           ))}
         </ul>
@@ -102,6 +120,22 @@ export function Erasure() {
   );
 }
 
+function ReceiptButton({ name }: { name: string }) {
+  const { submit, isBusy, failure } = useSubmit(async () => {
+    const { receipt } = await invoke('erasure.list', { name });
+    if (!receipt) throw new Error('The projector has no checkpoint key to sign the receipt with.');
+    saveFile(`${name}.receipt`, receipt, 'application/octet-stream');
+  });
+  return (
+    <>
+      <button type="button" aria-busy={isBusy} onClick={submit}>
+        Download receipt
+      </button>
+      {failure && <small role="alert">{failure}</small>}
+    </>
+  );
+}
+
 function Pending({ name, targets }: { name: string; targets: string[] }) {
   const [isOpen, setOpen] = useState(false);
   const details = useLoad(`${isOpen} ${targets.length}`, async (signal) =>
@@ -110,7 +144,7 @@ function Pending({ name, targets }: { name: string; targets: string[] }) {
   const obstacles = new Map(details.value?.obstacles?.map(({ id, obstacle }) => [id, obstacle]));
   return (
     <details onToggle={(event) => setOpen(event.currentTarget.open)}>
-      <summary>{countOf(targets.length, 'pending item')}</summary>
+      <summary>{countOf(targets.length, 'pending item')}, still readable</summary>
       <LoadStatus of={details} />
       {details.value &&
         targets.map((id) => (

@@ -3,6 +3,7 @@ import { may, me } from '../../api/client';
 import { inWorkspace } from '../../api/workspace';
 import { taskLink } from '../../model/task';
 import { TextField } from '../../parts/form-dialog';
+import { Timestamp, useNow } from '../../parts/time';
 import { UntrustedText } from '../../parts/untrusted-text';
 
 export function PermanentReason({ isRequired = false }) {
@@ -28,5 +29,20 @@ export function TargetLink({ id }: { id: string }) {
     >
       {id}
     </a>
+  );
+}
+
+export function DeletionDeadline({ at }: { at: string }) {
+  const isOverdue = useNow() > Date.parse(at);
+  return (
+    <p>
+      The erased data is unreadable.{' '}
+      {isOverdue ? (
+        <b>The deletion of its bytes has been overdue since</b>
+      ) : (
+        'Its bytes are due for deletion by'
+      )}{' '}
+      <Timestamp at={at} />.
+    </p>
   );
 }

@@ -12,13 +12,13 @@ import { LoadStatus, Row, Section } from '../../parts/settings';
 import { Timestamp } from '../../parts/time';
 import { UntrustedText } from '../../parts/untrusted-text';
 import { WhoCan } from '../../parts/who-can';
-import { PermanentReason, TargetLink } from './records';
+import { DeletionDeadline, PermanentReason, TargetLink } from './records';
 
 export function Retention() {
   const [dialog, open] = useState<ComponentChild>(null);
   const retention = useLoad('retention', (signal) => invoke('retention.get', {}, signal));
   if (!retention.value) return <LoadStatus of={retention} />;
-  const { keepMs, lastErasedAt, legalHolds } = retention.value;
+  const { keepMs, lastErasedAt, deleteBy, legalHolds } = retention.value;
   const close = () => {
     open(null);
     retention.reload();
@@ -54,6 +54,7 @@ export function Retention() {
                 )}
               </span>
             </p>
+            {deleteBy && <DeletionDeadline at={deleteBy} />}
           </Row>
         </ul>
       </Section>
@@ -134,8 +135,7 @@ function SetPeriod({ close }: { close: () => void }) {
       <PermanentReason />
       {unit && (
         <Acknowledge>
-          I understand that the next erasure run permanently erases older data, unless it is under a legal
-          hold.
+          I understand that older data will be erased permanently, unless it is under a legal hold.
         </Acknowledge>
       )}
     </FormDialog>
@@ -196,7 +196,7 @@ function ReleaseHold({ name, close }: { name: string; close: () => void }) {
       }
     >
       <p>
-        If the held data has expired or its erasure was requested, the next erasure run permanently erases it.
+        If the held data has expired or its erasure was requested, it can be erased at once, and permanently.
       </p>
       <PermanentReason />
     </FormDialog>

@@ -1196,16 +1196,20 @@ ErasureStatus = Literal["pending", "completed", "cancelled"]
 
 
 class ErasureRequest(TypedDict):
+    # The deadline for deleting the bytes of the erased targets. Omitted once they are deleted.
+    deleteBy: NotRequired[str]
     # The number of targets that have been erased.
     erased: int
     name: str
+    # The targets that are still readable.
     pending: list[str]
     reason: str
     requestedAt: str
     # The principal that first made the request.
     requestedBy: str
+    # A request is `pending` until the bytes of all its targets are deleted.
     status: ErasureStatus
-    # The time of the last extension, erasure or cancellation.
+    # The time of the last extension, erasure, deletion or cancellation.
     updatedAt: str
 
 
@@ -1239,17 +1243,22 @@ class ErasureCandidate(TypedDict):
 
 
 class ErasureListOutput(TypedDict):
+    # Why nothing can be erased now, or why erased bytes cannot be deleted.
+    delay: NotRequired[str]
     items: list[ErasureRequest]
     obstacles: NotRequired[list[ErasureCandidate]]
     # An opaque log position. Pass it back unchanged; do not parse or compare it.
     position: NotRequired[str]
+    # The signed receipt of the request `name`, once it is completed.
+    receipt: NotRequired[str]
 
 
 class ErasurePreviewInput(TypedDict):
     """`controlPlane.erasure.preview`: Searches for a data subject's values, or checks whether targets can be erased.
     Specify either `containing` or `targets`. Not in the reference contract."""
 
-    # Values of 4 to 256 characters. A search also requires the grants `evidence.read` and `execution.read`.
+    # Values of up to 256 characters. One shorter than 4 only matches a requester or an end user. A search also requires
+    # the grants `evidence.read` and `execution.read`.
     containing: NotRequired[list[str]]
     cursor: NotRequired[str]
     # Whether to ignore unknown outcomes and open incidents.
@@ -1268,8 +1277,9 @@ class ErasurePreviewOutput(TypedDict):
 
 
 class ErasureRequestInput(TypedDict):
-    """`controlPlane.erasure.request`: Requests an erasure, or extends the pending request with this name. The data
-    remains until the next erasure run. Not in the reference contract."""
+    """`controlPlane.erasure.request`: Requests an erasure, or extends the pending request with this name. By default,
+    the data is unreadable within a minute, and its bytes are deleted within an hour. Not in the reference
+    contract."""
 
     # Whether to erase executions that have an unknown outcome or an open incident.
     includeUnresolved: NotRequired[bool]
@@ -3601,6 +3611,8 @@ class PlacedLegalHold(TypedDict):
 
 
 class RetentionGetOutput(TypedDict):
+    # The earliest deadline for deleting the bytes of erased data. Omitted if none remain.
+    deleteBy: NotRequired[str]
     # Omitted if everything is kept.
     keepMs: NotRequired[int]
     # When data of this workspace was last erased.
@@ -3622,6 +3634,8 @@ class RetentionHoldInput(TypedDict):
 
 
 class RetentionHoldOutput(TypedDict):
+    # The earliest deadline for deleting the bytes of erased data. Omitted if none remain.
+    deleteBy: NotRequired[str]
     # Omitted if everything is kept.
     keepMs: NotRequired[int]
     # When data of this workspace was last erased.
@@ -3639,6 +3653,8 @@ class RetentionReleaseInput(TypedDict):
 
 
 class RetentionReleaseOutput(TypedDict):
+    # The earliest deadline for deleting the bytes of erased data. Omitted if none remain.
+    deleteBy: NotRequired[str]
     # Omitted if everything is kept.
     keepMs: NotRequired[int]
     # When data of this workspace was last erased.
@@ -3649,8 +3665,8 @@ class RetentionReleaseOutput(TypedDict):
 
 
 class RetentionSetInput(TypedDict):
-    """`controlPlane.retention.set`: Sets how long the workspace keeps finished executions and tasks. They are erased in
-    the first erasure run after they expire. Not in the reference contract."""
+    """`controlPlane.retention.set`: Sets how long the workspace keeps finished executions and tasks. By default,
+    expired data is erased daily. Not in the reference contract."""
 
     # The period after the last event. If omitted, everything is kept.
     keepMs: NotRequired[int]
@@ -3658,6 +3674,8 @@ class RetentionSetInput(TypedDict):
 
 
 class RetentionSetOutput(TypedDict):
+    # The earliest deadline for deleting the bytes of erased data. Omitted if none remain.
+    deleteBy: NotRequired[str]
     # Omitted if everything is kept.
     keepMs: NotRequired[int]
     # When data of this workspace was last erased.
