@@ -54,7 +54,7 @@ GRANTS = {
     "corrector": ["execution.approve", "execution.read", "trace.read", "trace.payloads"],
     "operator": ["intent.submit", "execution.start", "hold.set", "schedule.create", "schedule.disable"],
     "admin": ["execution.cancel", "execution.read", "trace.read", "policy.activate", "policy.read",
-              "skill.install", "skill.read"],
+              "skill.install", "skill.read", "erasure.request", "retention.read"],
 }  # fmt: skip
 
 LIBC = ctypes.CDLL(None, use_errno=True)

@@ -99,11 +99,20 @@ class Drill:
         self.check_large_result()
 
     def erase(self) -> None:
-        self.erased_folders = {"/".join(key.split("/")[:3]) + "/" for key in self.server.versions("drill/generations/")}
-        expect(self.erased_folders, "the bucket has no generation")
-        self.machine.stop()
-        self.machine.run("erase", self.erased.execution, "--data", ".control-plane", "--by", "drill", "--reason", "due")
-        self.machine.start()
+        before = self.server.versions("drill/generations/")
+        self.machine.run("erasure", "request", "drill", self.erased.execution, "--reason", "due", "--yes")
+        until(lambda: self.read(self.erased).code == "ERASED", "the order to be unreadable")
+        self.complete_batch()
+        until(lambda: "deletion finished" in (self.machine.root / "up.log").read_text(), "the deletion")
+        after = self.server.versions("drill/generations/")
+        objects = [{key for key, _ in versions if "/objects/" in key} for versions in (before, after)]
+        expect(len(objects[0]) == 2 * len(objects[1]) > 0, f"one of two large results must remain: {objects}")
+        # Both orders are in the first window.
+        first = [it for it in after if it[0].endswith("/CONTROL_PLANE_00/0000000000")]
+        expect(len(first) == 1 and first[0] not in before, f"the segment has an earlier version: {first}")
+        for key, version in before & after:
+            is_deleted = "/recent/" in key and self.server.request("GET", f"{BUCKET}/{key}")[0] != 200
+            expect(not is_deleted, f"version {version} of the deleted file {key} remains")
         self.check_erasure()
 
     def slow_storage(self) -> None:
@@ -226,9 +235,6 @@ class Drill:
         expect(len(self.calls(self.large)) == 1, "an archived order ran again")
 
     def check_erasure(self) -> None:
-        for folder in self.erased_folders:
-            remaining = self.server.versions(folder)
-            expect(not remaining, f"versions from before the erasure remain: {remaining}")
         for response in (self.read(self.erased), self.submit(self.erased)):
             expect(response.code == "ERASED", f"the erased order returned HTTP {response.status}")
 

@@ -65,11 +65,12 @@ class Seaweed:
         self.process.kill()
         self.process.wait()
 
-    def versions(self, prefix: str) -> list[str]:
-        """Returns the keys of the first 1,000 object versions and delete markers under a prefix."""
+    def versions(self, prefix: str) -> set[tuple[str, str]]:
+        """Returns the keys and IDs of the first 1,000 object versions and delete markers under a prefix."""
         status, body = self.request("GET", BUCKET, {"versions": "", "prefix": prefix})
         assert status == 200, body
-        return [key.text or "" for key in ElementTree.fromstring(body).findall("*/{*}Key")]
+        entries = ElementTree.fromstring(body).findall("*[{*}Key]")
+        return {(it.findtext("{*}Key", ""), it.findtext("{*}VersionId", "")) for it in entries}
 
     def request(
         self,

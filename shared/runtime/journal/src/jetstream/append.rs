@@ -56,7 +56,7 @@ impl JetStreamJournal {
     ) -> Result<usize, AppendAllError> {
         let batch_start = AppendStart::now(&self.link);
         if let [first, _, ..] = envelopes {
-            let checked = self.check_writable(&first.subject.text()).await;
+            let checked = self.check_writable(&first.subject).await;
             checked.map_err(|source| AppendAllError { stored: 0, source })?;
         }
         let mut ungrouped = match self.append_batch(envelopes, batch_start, until).await {
@@ -171,7 +171,7 @@ impl JetStreamJournal {
                 source,
             })?;
         }
-        self.check_writable(&subject).await?;
+        self.check_writable(&envelope.subject).await?;
         let stream = self.count.stream_of(&envelope.subject.aggregate);
         let mut last = CallError::Timeout;
         let attempt = async {

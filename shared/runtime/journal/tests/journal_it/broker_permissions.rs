@@ -386,7 +386,6 @@ async fn an_archiver_can_archive_but_not_write_events() {
         "$JS.ACK.CONTROL_PLANE_00.executor-drive-plan-verified.1.1.1.1.0",
         "cp.timer.arm.executor.acme.execution.2a.some-id.x",
         "cp.api.acme.ada.intent.submit",
-        "cp.object.x",
     ];
     assert_cannot_write(&mut intruder, &forbidden).await;
 }

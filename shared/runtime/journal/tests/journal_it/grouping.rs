@@ -329,7 +329,10 @@ async fn events_are_appended_individually_if_the_broker_has_too_many_open_batche
 async fn an_append_that_is_not_polled_does_not_block_the_others() {
     let world = World::one_server_that_fsyncs(1).await;
     let journal = world.journal().await;
-    let events = firsts(2);
+    // Unlike a first event, a second one must wait for the list of erased histories.
+    let histories = [history(&execution(), 2), history(&execution(), 2)];
+    append_successfully(&*journal, &histories.each_ref().map(|it| it[0].clone())).await;
+    let events = histories.map(|it| it[1].clone());
     let mut idle = journal.append(&events[0]);
     assert!(futures::poll!(&mut idle).is_pending());
     settle().await;

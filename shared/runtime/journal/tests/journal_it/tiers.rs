@@ -26,7 +26,12 @@ async fn api_requests(world: &World, action: impl Future<Output = ()>) -> Vec<St
     let _ = client.request(end.clone(), "".into()).await.unwrap();
     let mut subjects = Vec::new();
     loop {
-        let subject = soon(requests.next()).await.unwrap().subject.to_string();
+        let request = soon(requests.next()).await.unwrap();
+        // This request is made once a second, however much is read.
+        if String::from_utf8_lossy(&request.payload).contains("_index.erasures") {
+            continue;
+        }
+        let subject = request.subject.to_string();
         if subject == end {
             assert_eq!(subjects.first(), Some(&begin));
             return subjects.split_off(1);

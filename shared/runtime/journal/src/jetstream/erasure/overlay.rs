@@ -12,6 +12,7 @@ use std::{
 use contracts::{
     position::{Position, StreamId},
     record::RecordedEvent,
+    subject::{AggregateKind, Subject},
     time::Timestamp,
 };
 use futures::FutureExt as _;
@@ -55,6 +56,10 @@ impl Overlay {
 
     fn latest(&self) -> Arc<View> {
         Arc::clone(&self.lock())
+    }
+
+    fn usable(&self, time: Instant, catalogue: u64) -> Option<Arc<View>> {
+        Some(self.latest()).filter(|it| it.is_fresh_at(time) && it.catalogue >= catalogue)
     }
 }
 
@@ -101,8 +106,15 @@ impl JetStreamJournal {
 
     pub(in crate::jetstream) async fn check_writable(
         &self,
-        subject: &str,
+        subject: &Subject,
     ) -> Result<(), AppendError> {
+        // A history that does not exist yet is not being erased, but the execution of a first incident may be.
+        let kind = subject.aggregate.kind();
+        if !kind.is_erasable() || subject.version == 1 && kind != AggregateKind::Incident {
+            return Ok(());
+        }
+        let text = subject.text();
+        let subject = text.as_str();
         let unavailable = |source| AppendError::Unavailable {
             subject: subject.to_owned(),
             source,
@@ -141,9 +153,9 @@ impl JetStreamJournal {
     }
 
     /// Reads the shared state, however recent the copy is.
-    pub(super) async fn reload_view(&self) -> Result<Arc<View>, CallError> {
-        let _turn = self.overlay.refreshing.lock().await;
-        self.read_view(0).boxed().await
+    pub(super) async fn reload_view(&self) -> Result<Arc<View>, Unavailable> {
+        self.refresh(Instant::now() + OVERLAY_AGE_MAX, 0, READ_TIMEOUT)
+            .await
     }
 
     async fn confirmed_view(&self) -> Result<Arc<View>, Unavailable> {
@@ -153,24 +165,35 @@ impl JetStreamJournal {
 
     async fn view_at(&self, catalogue: u64, limit: Duration) -> Result<Arc<View>, Unavailable> {
         let now = Instant::now();
-        let usable = || {
-            Some(self.overlay.latest())
-                .filter(|it| it.is_fresh_at(now) && it.catalogue >= catalogue)
-        };
-        if let Some(view) = usable() {
-            return Ok(view);
+        match self.overlay.usable(now, catalogue) {
+            Some(view) => Ok(view),
+            None => self.refresh(now, catalogue, limit).boxed().await,
         }
-        let refresh = with_retries(limit, || async {
-            let _turn = self.overlay.refreshing.lock().await;
-            match usable() {
-                Some(view) => Ok(view),
-                None => self.read_view(catalogue).boxed().await,
-            }
+    }
+
+    /// Runs in its own task, because a caller that is not polled must not hold the lock.
+    async fn refresh(
+        &self,
+        time: Instant,
+        catalogue: u64,
+        limit: Duration,
+    ) -> Result<Arc<View>, Unavailable> {
+        const OPERATION: &str = "read the archive's index";
+        let journal = self.clone_for_task();
+        let task = tokio::spawn(async move {
+            let attempt = || async {
+                let _turn = journal.overlay.refreshing.lock().await;
+                match journal.overlay.usable(time, catalogue) {
+                    Some(view) => Ok(view),
+                    None => journal.read_view(catalogue).boxed().await,
+                }
+            };
+            with_retries(limit, attempt).await
         });
-        refresh
-            .boxed()
+        let read = task
             .await
-            .map_err(|error| Unavailable::new("read the archive's index", error))
+            .map_err(|error| Unavailable::new(OPERATION, error))?;
+        read.map_err(|error| Unavailable::new(OPERATION, error))
     }
 
     async fn read_view(&self, catalogue: u64) -> Result<Arc<View>, CallError> {

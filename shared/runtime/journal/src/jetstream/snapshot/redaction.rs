@@ -71,7 +71,7 @@ impl Redaction {
                 true
             }
             _ => {
-                if Stage::of(stream) == Stage::Log
+                if matches!(Stage::of(stream), Stage::Log | Stage::Catalogue)
                     && let Some(tombstone) = self.tombstone(subject, 1)
                 {
                     let stub = message.content().erased(tombstone);
