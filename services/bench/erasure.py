@@ -67,7 +67,7 @@ class Benchmark:
                 report("newest execution, including the other workspace's calls:", self.erase(size - 1))
             finally:
                 is_over.set()
-        report(f"the other workspace's p99 was {usual * 1000:.1f} ms before, and {during.result() * 1000:.1f} ms during it")
+        report(f"their p99 was {usual * 1000:.1f} ms before, and {during.result() * 1000:.1f} ms during it")
 
     def erase(self, number: int) -> str:
         before = self.segments()

@@ -34,6 +34,7 @@ pub mod catalogue;
 pub mod events;
 pub mod evidence;
 pub mod executions;
+pub mod expired;
 pub mod incidents;
 pub mod overview;
 pub mod principals;

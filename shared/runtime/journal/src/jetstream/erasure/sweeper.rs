@@ -19,6 +19,10 @@ use crate::{
     jetstream::{archiver::Archiver, call::CallError, journal::JetStreamJournal},
 };
 
+/// Every workspace can read this, so it omits the cause.
+const FAILED: &str =
+    "the storage or the broker has failed: the projector logs the cause, and retries";
+
 pub struct Sweeper<'a> {
     pub(super) archiver: &'a Archiver,
     pub(super) journal: &'a JetStreamJournal,
@@ -72,7 +76,7 @@ impl<'a> Sweeper<'a> {
                     let reason = format_error_chain(&error);
                     tracing::warn!(reason, "deleting erased data failed, will retry");
                     // If the broker is unavailable, no request can be queried either.
-                    let _ = self.report(Some(reason)).await;
+                    let _ = self.report(Some(FAILED.to_owned())).await;
                 }
             }
             sleep(self.pace.recheck * 3).await;
