@@ -2,7 +2,7 @@
 """Erases an execution on three brokers, with the real waiting times, and searches every file for its bytes.
 
 The log is small and in use, one broker is down for the first 12 minutes, and both projectors are killed once.
-A run takes about 20 minutes. Exit code 0: nothing remains; 1: the drill failed.
+A run takes about 25 minutes. Exit code 0: nothing remains; 1: the drill failed.
 """
 
 import argparse

@@ -273,6 +273,11 @@ async fn a_sweep_of_a_migrated_cluster_waits_for_a_server_that_is_down() {
         _ = &mut race => panic!("the sweep ignored the server"),
         () = reported => {}
     }
+    // A server that skipped the padding would keep its block, so none has been purged.
+    assert_eq!(
+        archivers[0].progress(STREAM).await.unwrap().first,
+        World::window() + 1
+    );
     let ((swept, winner, _), ()) = tokio::join!(race, down.restart());
     sweepers[winner].finish(&swept).await.unwrap();
 

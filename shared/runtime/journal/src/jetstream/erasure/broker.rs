@@ -9,7 +9,7 @@ use contracts::{canonical::Digest, position::StreamId};
 use futures::FutureExt as _;
 use serde::{Deserialize, de::IgnoredAny};
 use serde_json::{Value, json};
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 
 use super::{pace::later, state::Padding, sweeper::Sweeper};
 use crate::{
@@ -27,7 +27,7 @@ use crate::{
 const PURGE_WINDOWS_MAX: u64 = 16;
 
 /// A replica of a busy stream is always a few entries behind, and responds to a heartbeat every second.
-const REPLICA_LAG_MAX: u64 = 64;
+const REPLICA_LAG_MAX: u64 = 1_000;
 const REPLICA_SILENCE_MAX: Duration = Duration::from_secs(3);
 
 #[derive(Deserialize)]
@@ -64,27 +64,49 @@ impl Replica {
 impl Sweeper<'_> {
     pub(super) async fn delete_from_broker(&self, due: &Hidden) -> Result<(), StorageError> {
         let objects = self.pad_objects().await?;
-        let mut ends = Vec::new();
-        for (stream, last) in self.last_sequences(due).boxed().await? {
-            ends.push((stream, self.archiver.pad_log(stream, last).await?));
-        }
-        self.report(None).await?;
-        for (stream, through) in ends {
+        let last = self.last_sequences(due).boxed().await?;
+        for (stream, through) in self.pad_logs(&last).boxed().await? {
             self.purge_log(stream, through).boxed().await?;
         }
         self.purge_objects(objects).boxed().await?;
         self.archiver.discard_migrated().boxed().await?;
         // A server that misses the deletion of a single message would not overwrite it later.
-        let is_replicated = self.await_replicas().await?;
+        self.await_replicas(Duration::ZERO).await?;
         self.delete_rejections(due).await?;
-        if is_replicated {
-            sleep(self.pace.compaction).await;
-            while self.absent_replica().await?.is_some() {
-                self.await_replicas().await?;
-                sleep(self.pace.compaction).await;
+        Ok(self.await_replicas(self.pace.compaction).await?)
+    }
+
+    /// Returns how far each stream must be purged.
+    ///
+    /// INVARIANT: every server has stored the padding before it is purged. Otherwise a server would skip it, and keep its block.
+    async fn pad_logs(
+        &self,
+        last: &BTreeMap<StreamId, u64>,
+    ) -> Result<BTreeMap<StreamId, u64>, StorageError> {
+        let archiver = self.archiver;
+        let is_replicated = self.is_replicated().await?;
+        loop {
+            let mut ends = BTreeMap::new();
+            let mut paddings = Vec::new();
+            for (&stream, &sequence) in last {
+                if let Some(end) = archiver.block_end(stream, sequence, is_replicated).await? {
+                    ends.insert(stream, end);
+                } else {
+                    paddings.push((stream, archiver.pad_log(stream).await?));
+                }
+            }
+            self.await_replicas(self.pace.replication).await?;
+            for (stream, padding) in paddings {
+                // Ordinary archiving does not wait for the servers.
+                if !is_replicated || archiver.progress(stream).await?.first <= padding.covers + 1 {
+                    archiver.record_padding(stream.name(), padding).await?;
+                    ends.insert(stream, padding.through);
+                }
+            }
+            if ends.len() == last.len() {
+                return Ok(ends);
             }
         }
-        Ok(())
     }
 
     /// Returns the last erased event of each stream. Even if it has been purged, its block may remain.
@@ -240,17 +262,29 @@ impl Sweeper<'_> {
         Ok(())
     }
 
-    /// Returns whether the log has replicas.
-    async fn await_replicas(&self) -> Result<bool, CallError> {
-        while let Some(name) = self.absent_replica().await? {
-            let obstacle = format!(
-                "the server `{name}` is down or behind, and may still have the data: start it, or remove it from the cluster and destroy its disk"
-            );
-            self.report(Some(obstacle)).await?;
+    async fn is_replicated(&self) -> Result<bool, CallError> {
+        Ok(!self.info(ARCHIVE).await?.cluster.replicas.is_empty())
+    }
+
+    /// Waits until all servers have followed the leaders for a period.
+    async fn await_replicas(&self, period: Duration) -> Result<(), CallError> {
+        let mut present_since = None;
+        loop {
+            if let Some(name) = self.absent_replica().await? {
+                present_since = None;
+                let obstacle = format!(
+                    "the server `{name}` is down or behind, and may still have the data: start it, or remove it from the cluster and destroy its disk"
+                );
+                self.report(Some(obstacle)).await?;
+            } else {
+                self.report(None).await?;
+                let since = *present_since.get_or_insert_with(Instant::now);
+                if since.elapsed() >= period || !self.is_replicated().await? {
+                    return Ok(());
+                }
+            }
             sleep(self.pace.recheck).await;
         }
-        self.report(None).await?;
-        Ok(!self.info(ARCHIVE).await?.cluster.replicas.is_empty())
     }
 
     async fn absent_replica(&self) -> Result<Option<String>, CallError> {

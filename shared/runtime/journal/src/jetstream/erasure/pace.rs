@@ -23,6 +23,8 @@ pub(super) struct Pace {
     /// The interval for checking consumers and replicas, about which the broker sends no notification.
     pub recheck: Duration,
     pub lease: Duration,
+    /// The time for a server that has returned to copy the padding.
+    pub replication: Duration,
     /// A server compacts its Raft logs about every two minutes.
     pub compaction: Duration,
     /// The time for shipments and restores that are using a superseded file.
@@ -37,6 +39,7 @@ impl Pace {
         appends: Duration::from_secs(12),
         recheck: Duration::from_secs(10),
         lease: Duration::from_mins(2),
+        replication: Duration::from_mins(1),
         compaction: Duration::from_mins(5),
         transfers: Duration::from_mins(1),
         padding: Duration::from_millis(15),
@@ -52,7 +55,8 @@ impl Pace {
             appends: PROPAGATION,
             recheck: Duration::from_millis(500),
             lease: Duration::from_secs(5),
-            compaction: Duration::from_secs(4),
+            replication: Duration::from_secs(4),
+            compaction: Duration::from_secs(2),
             transfers: Duration::from_secs(1),
             padding: Self::NORMAL.padding.min(live.age() / 2_000),
         }

@@ -36,12 +36,13 @@ const FILLING_HEADER: &str = "Nats-Padding";
 const BURST_MESSAGES: u64 = 8;
 
 impl Archiver {
-    /// Returns the end of the window whose purge deletes the block that contains `sequence`.
-    pub(super) async fn pad_log(
+    /// Returns the end of a window whose purge deletes the block that contains `sequence`, unless that needs padding.
+    pub(super) async fn block_end(
         &self,
         stream: StreamId,
         sequence: u64,
-    ) -> Result<u64, StorageError> {
+        is_replicated: bool,
+    ) -> Result<Option<u64>, StorageError> {
         let journal = &self.journal;
         let last = journal.live_range(stream).await?.last_seq;
         let earlier = journal
@@ -51,29 +52,43 @@ impl Archiver {
             .remove(&stream.name());
         let padded = earlier
             .filter(|it| it.covers >= sequence)
-            .map_or(u64::MAX, |it| it.through);
-        let through = journal
-            .window
-            .window_of(sequence + BLOCK_EVENTS_MAX)
-            .last
-            .min(padded);
-        if through < last {
-            return Ok(through);
-        }
+            .map(|it| it.through);
+        // A server that was down skips what has been purged since, so its block can span any number of sequences.
+        let filled =
+            (!is_replicated).then(|| journal.window.window_of(sequence + BLOCK_EVENTS_MAX).last);
+        Ok(padded
+            .into_iter()
+            .chain(filled)
+            .min()
+            .filter(|it| *it < last))
+    }
+
+    pub(super) async fn pad_log(&self, stream: StreamId) -> Result<Padding, StorageError> {
+        let journal = &self.journal;
+        let covers = journal.live_range(stream).await?.last_seq;
         let subject = || journal.count.padding_subject(stream);
         let filled = self.fill_block(&subject).await?;
         // Only whole windows are purged, and one message must remain.
         let through = journal.window.window_of(filled).last;
         while self.append_padding(&subject, "0").await? <= through {}
-        self.record_padding(stream.name(), last, through).await?;
-        Ok(through)
+        Ok(Padding {
+            covers,
+            through,
+            at: journal.now().await?,
+        })
     }
 
     pub(super) async fn pad_objects(&self, last: u64) -> Result<Padding, CallError> {
         let through = self
             .fill_block(&|| format!("cp.object.padding.{}", unique_id()))
             .await?;
-        self.record_padding(OBJECTS.to_owned(), last, through).await
+        let padding = Padding {
+            covers: last,
+            through,
+            at: self.journal.now().await?,
+        };
+        self.record_padding(OBJECTS.to_owned(), padding).await?;
+        Ok(padding)
     }
 
     /// Keeps the index out of the blocks of the broker's archive, so that they are deleted after its migration.
@@ -107,22 +122,15 @@ impl Archiver {
         Ok(sequence)
     }
 
-    async fn record_padding(
+    pub(super) async fn record_padding(
         &self,
         stream: String,
-        covers: u64,
-        through: u64,
-    ) -> Result<Padding, CallError> {
-        let padding = Padding {
-            covers,
-            through,
-            at: self.journal.now().await?,
-        };
+        padding: Padding,
+    ) -> Result<(), CallError> {
         self.journal
             .change_erasure_state(|it| {
                 it.paddings.insert(stream.clone(), padding);
             })
-            .await?;
-        Ok(padding)
+            .await
     }
 }
