@@ -50,7 +50,7 @@ pub async fn up_with_small_windows(options: &[&str], variables: &[(&str, &str)])
         archive_window: WindowSize::try_new(64).unwrap(),
         ..InstallOptions::new(StreamCount::ONE)
     };
-    install(&ConnectOptions::new(&server.url(), "installer"), streams)
+    install(&ConnectOptions::new(server.url(), "installer"), streams)
         .await
         .unwrap();
     server.process().term();
