@@ -148,7 +148,6 @@ groups:
           action: >-
             Run `controlplane doctor`, and `controlplane erasure list` in the affected workspace for the reason. The
             data is unreadable, but its bytes remain. Deletion resumes once all brokers and the storage are available.
-            An erased schedule needs `controlplane erase --due`.
 
       - alert: ControlPlanePostgresFailing
         # The range covers the moments in which a failing replica is on standby.

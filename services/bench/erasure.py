@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Grows a log of one-step executions. At each size, measures the broker's disk, a search, and two erasures.
 
-The first erasure is of an archived execution on an idle installation. The second is of the newest one, while another
+The first erasure is of an archived execution on an idle installation. The second is of a new one, while another
 workspace makes calls. Requires Linux.
 """
 
@@ -56,7 +56,9 @@ class Benchmark:
             found = self.cli("erasure", "search", customer(number))
             assert self.executions[number] in found, found
             report(f"the {name} search took {time.monotonic() - started:.1f} s")
-        report("archived execution:", self.erase(old))
+        report("archived execution:", self.erase(self.executions[old]))
+        with closing(http.client.HTTPConnection(self.address)) as connection:
+            newest = self.submit(connection, "demo", "Hello")
         with ThreadPoolExecutor(1) as pool:
             is_over = threading.Event()
             threading.Timer(BASELINE_S, is_over.set).start()
@@ -64,16 +66,16 @@ class Benchmark:
             is_over.clear()
             during = pool.submit(self.probe, is_over)
             try:
-                report("newest execution, including the other workspace's calls:", self.erase(size - 1))
+                report("newest execution, including the other workspace's calls:", self.erase(newest))
             finally:
                 is_over.set()
         report(f"their p99 was {usual * 1000:.1f} ms before, and {during.result() * 1000:.1f} ms during it")
 
-    def erase(self, number: int) -> str:
+    def erase(self, execution: str) -> str:
         before = self.segments()
         cpu = self.cpu_seconds()
         started = time.monotonic()
-        self.cli("erasure", "request", f"request-{number}", self.executions[number], "--reason", "Benchmark", "--yes")
+        self.cli("erasure", "request", f"request-{execution}", execution, "--reason", "Benchmark", "--yes")
         self.wait_for("deletion finished")
         rewritten = sum(path.stat().st_mtime_ns != it.st_mtime_ns for path, it in before.items())
         return (

@@ -34,7 +34,9 @@ use domain::schedule::{
 use serde_json::{Map, Value};
 
 use crate::{
-    call::Call, error_response::IntoProblem, execution::missing_event_error,
+    call::Call,
+    error_response::{IntoProblem, unavailable},
+    execution::missing_event_error,
     hold::check_reason_length,
 };
 
@@ -44,7 +46,7 @@ const TYPO_DISTANCE_MAX: usize = 2;
 pub(crate) async fn create(call: &Call<'_>, input: CreateInput) -> Result<CreateOutput, Problem> {
     crate::masked::check_request(input.draft.as_ref(), input.metadata.as_ref())?;
     let replaces = input.replace == Some(true);
-    let definition = parse_definition(call, input)?;
+    let mut definition = parse_definition(call, input)?;
     check_owner(call).await?;
 
     let disabling = OperationName::ScheduleDisable.entry();
@@ -53,6 +55,11 @@ pub(crate) async fn create(call: &Call<'_>, input: CreateInput) -> Result<Create
     }
     validate_schedule(call, &definition).await?;
     let workspace = call.principal.workspace.clone();
+    // Subscribers need the payload in the message.
+    let is_republished = call.intake.host.journal.is_republished().await;
+    if !is_republished.map_err(|it| unavailable(&it))? {
+        definition.workspace_id = Some(workspace.clone());
+    }
     let aggregate = AggregateId::schedule(workspace, &definition.schedule_id);
     let committed = call
         .commit::<Schedule, _>(&aggregate, |history, now| {
@@ -190,6 +197,7 @@ fn parse_definition(call: &Call<'_>, input: CreateInput) -> Result<ScheduleCreat
     }
     match timing {
         Ok(timing) if findings.is_empty() => Ok(ScheduleCreated {
+            workspace_id: None,
             schedule_id: input.schedule_id,
             cron: input.cron,
             time_zone: timing.zone_name().to_owned(),

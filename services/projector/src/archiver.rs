@@ -47,9 +47,6 @@ const OPERATOR_RETRY_AFTER: Duration = Duration::from_mins(10);
 const PURGE_INTERVAL_MIN: Duration = Duration::from_secs(10);
 const PURGE_INTERVAL_FACTOR: u32 = 100;
 
-/// The duration of a purge includes reading the storage, and a slow read must not postpone the next purge for long.
-const PURGE_INTERVAL_MAX: Duration = Duration::from_mins(1);
-
 /// The purge duration above which a warning is logged. At 10 s, appends start to fail.
 const LONG_PURGE: Duration = Duration::from_secs(3);
 
@@ -389,11 +386,10 @@ impl ArchivePass<'_> {
             verified = verified.extended_by(&self.verify_window(index, progress).await?);
         }
         failpoint::reach("archive-verified");
-        let started = Instant::now();
         let purged = archiver.purge(verified).await?;
-        let elapsed = started.elapsed();
-        progress.purge_at = Instant::now()
-            + (elapsed * PURGE_INTERVAL_FACTOR).clamp(PURGE_INTERVAL_MIN, PURGE_INTERVAL_MAX);
+        let elapsed = archiver.purge_duration();
+        progress.purge_at =
+            Instant::now() + (elapsed * PURGE_INTERVAL_FACTOR).max(PURGE_INTERVAL_MIN);
         if elapsed > LONG_PURGE {
             let stream = stream.name();
             let took_ms = elapsed.as_millis();

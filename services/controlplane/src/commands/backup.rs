@@ -1,4 +1,4 @@
-//! `backup`: writes the broker's streams to a directory. `backup status` checks the continuous backup.
+//! `backup`: writes the broker's streams to a directory. `backup --status` checks the continuous backup.
 
 use std::path::PathBuf;
 
@@ -17,16 +17,24 @@ use terminal::{
 
 #[derive(Debug, clap::Args)]
 pub struct Args {
-    /// New or empty directory, or `status` to check the continuous backup
-    #[arg(value_name = "DIR")]
-    directory: PathBuf,
+    /// New or empty directory for a full backup
+    #[arg(value_name = "DIR", required_unless_present = "status")]
+    directory: Option<PathBuf>,
+    /// Check the continuous backup instead
+    #[arg(long, conflicts_with = "directory")]
+    status: bool,
     #[command(flatten)]
     broker: BrokerArgs,
 }
 
 pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
-    if args.directory.as_os_str() == "status" {
+    let Some(directory) = args.directory else {
         return Box::pin(status(args.broker, global)).await;
+    };
+    if directory.as_os_str() == "status" {
+        eprintln!(
+            "warning: writing a full backup to `./status`; to check the continuous backup, pass `--status`"
+        );
     }
     let screen = global.screen();
     let context = match global.context() {
@@ -38,7 +46,6 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
         .broker
         .resolve(context.as_ref())
         .required_options(BACKUP)?;
-    let directory = args.directory;
     let backup = Backup::create(&options, &directory, global.home_workspace(), None).await?;
     let taken_at = backup.taken_at;
     let size = backup.bytes();

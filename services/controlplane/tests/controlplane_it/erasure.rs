@@ -12,6 +12,8 @@ mod requests;
 pub mod residue;
 #[path = "erasure/retention.rs"]
 mod retention;
+#[path = "erasure/schedules.rs"]
+mod schedules;
 #[path = "erasure/storage.rs"]
 pub mod storage;
 #[path = "erasure/tampering.rs"]

@@ -32,6 +32,7 @@ const MINUTE_MS: i64 = 60_000;
 fn every_minute(step: &Value, minutes_ago: i64) -> ScheduleCreated {
     let ago = now().as_millis() - minutes_ago * MINUTE_MS;
     ScheduleCreated {
+        workspace_id: None,
         schedule_id: "often".parse().unwrap(),
         cron: "* * * * *".to_owned(),
         time_zone: "UTC".to_owned(),

@@ -120,7 +120,7 @@ async fn attach_managed(
     {
         setup.screen.note(
             TOPIC,
-            &format!("the continuous backup is off: it requires {requirement}"),
+            &format!("the continuous backup and erasure runs are off: they require {requirement}"),
         );
         None
     } else {

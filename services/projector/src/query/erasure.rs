@@ -236,13 +236,10 @@ impl<'a> Inspector<'a> {
         }
         let hidden = self.api.host.journal.hidden().await;
         let obstacle = hidden.map_err(|it| log::unavailable(&it))?.obstacle;
-        if obstacle
-            .as_ref()
-            .is_some_and(|it| it != Hidden::IN_CATALOGUE)
-        {
+        if obstacle.as_deref() != Some(Hidden::IN_CATALOGUE) {
             return Ok(obstacle);
         }
-        // The sweeper reports that obstacle late, and for the whole log. It delays only the records of schedules.
+        // The sweeper reports that obstacle for the whole log. It delays only the records of schedules.
         let mut requested = BTreeSet::<Target>::new();
         for (_, recorded) in self.history().await? {
             if let Event::ErasureRequested(event) = &recorded.event

@@ -161,7 +161,7 @@ pub fn seal(
     let version = head.map_or(1, |head| head.version + 1);
     let payload = event.encode()?;
     let attributes = Attributes::sealed(aggregate, head, &event, writer, cause, time);
-    let attributes = attributes.with_payload(&payload);
+    let attributes = attributes.with_payload(&event, &payload);
     let envelope = Envelope {
         subject: Subject {
             aggregate: aggregate.clone(),
@@ -211,15 +211,21 @@ impl Attributes {
         }
     }
 
-    /// Adds a reference to the payload if it is too large to store inline.
+    /// Adds a reference to the payload if it is not stored inline.
     #[must_use]
-    pub fn with_payload(self, payload: &[u8]) -> Self {
+    pub fn with_payload(self, event: &Event, payload: &[u8]) -> Self {
         let is_too_large = payload.len() > INLINE_PAYLOAD_BYTES_MAX;
         Self {
-            data_ref: is_too_large.then(|| Digest::of(payload)),
+            data_ref: (is_too_large || is_erasable_schedule(event)).then(|| Digest::of(payload)),
             ..self
         }
     }
+}
+
+/// The catalog is never purged, but an object can be. The workspace keeps two schedules from sharing one.
+fn is_erasable_schedule(event: &Event) -> bool {
+    matches!(event, Event::ScheduleCreated(it) if it.workspace_id.is_some())
+        || matches!(event, Event::ScheduleDisabled(it) if it.workspace_id.is_some())
 }
 
 /// Derives the event ID as a `UUIDv5` of the aggregate, version, cause and time.

@@ -111,6 +111,7 @@ fn is_same(created: &ScheduleCreated, wanted: &ScheduleCreated) -> bool {
         created_at: created.created_at,
         rules: created.rules,
         restored: created.restored,
+        workspace_id: created.workspace_id.clone(),
         ..wanted.clone()
     };
     wanted.by.owns(&created.by) && *created == as_created
@@ -127,9 +128,10 @@ pub fn disable(
     match &schedule.last {
         None => Err(Rejection::NotFound(id.clone())),
         Some(last) if last.disabled.is_some() => Ok(Vec::new()),
-        Some(_) => Ok(vec![
+        Some(last) => Ok(vec![
             ScheduleDisabled {
                 schedule_id: id.clone(),
+                workspace_id: last.created.workspace_id.clone(),
                 by: by.clone(),
                 reason: reason.map(str::to_owned),
                 disabled_at: now,

@@ -23,7 +23,7 @@ pub struct Planner<'a> {
     selector: Selector<'a>,
     assessor: Assessor<'a>,
     outcome: &'a mut Outcome,
-    /// By attribution, and by whether the batch has schedules. Only an offline erasure can delete their bytes, which
+    /// By attribution, and by whether the batch has schedules. Some of those need an offline erasure, which
     /// must not delay the completion of other records.
     batches: BTreeMap<(Attribution, bool), Batch>,
     /// The requested targets that have content.

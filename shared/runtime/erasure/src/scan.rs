@@ -10,7 +10,11 @@ use contracts::{
     time::Timestamp,
 };
 use domain::erasure::opened_task;
-use journal::{Journal, erased::Stub, stored::Entry};
+use journal::{
+    Journal,
+    erased::Stub,
+    stored::{Entry, Raw},
+};
 use replay::export::{self, StreamReader};
 
 use super::{
@@ -24,7 +28,8 @@ pub(super) struct Scan {
     pub histories: BTreeMap<AggregateId, History>,
     /// The objects in use, each with the history that uses it.
     pub objects: BTreeSet<(Digest, Option<AggregateId>)>,
-
+    /// The stub with the tombstone of each erased schedule.
+    pub erased_schedules: BTreeMap<AggregateId, Raw>,
     /// What earlier erasures removed.
     pub erased: ErasureList,
 }
@@ -100,6 +105,11 @@ impl Scan {
         let Some(Subject { aggregate, .. }) = subject else {
             return;
         };
+        if aggregate.kind().in_catalogue() && entry.stub().is_some_and(|it| it.tombstone.is_some())
+        {
+            self.erased_schedules
+                .insert(aggregate.clone(), entry.raw.clone());
+        }
         let history = self
             .histories
             .entry(aggregate.clone())

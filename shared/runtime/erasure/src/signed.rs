@@ -1,6 +1,6 @@
 //! Turns the plan of an offline erasure into the changes to the streams.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use contracts::{ids::WorkspaceId, position::StreamId};
 use domain::evidence::checkpoint::CheckpointSigner;
@@ -26,8 +26,12 @@ pub struct Erasure {
 
 impl Erasure {
     pub fn sign(plan: Plan, signer: &CheckpointSigner) -> anyhow::Result<Self> {
+        // The copy omits the objects that contain their tombstones, so their events become stubs.
+        let schedules = plan.scan.erased_schedules.into_iter();
         let redaction = Redaction {
-            tombstones: BTreeMap::new(),
+            tombstones: schedules
+                .map(|(history, stub)| (history.prefix().to_owned(), stub.payload))
+                .collect(),
             objects: BTreeSet::new(),
             rejected_messages: BTreeSet::new(),
             records: Vec::new(),

@@ -39,17 +39,20 @@ pub struct Hidden {
 }
 
 impl PendingErasure {
-    pub(crate) fn histories(&self) -> Vec<AggregateId> {
+    /// Returns each history with its tombstone.
+    pub(crate) fn histories(&self) -> Vec<(AggregateId, &Bytes)> {
         self.tombstones
-            .keys()
-            .filter_map(|it| AggregateId::from_prefix(it).ok())
+            .iter()
+            .filter_map(|(prefix, tombstone)| {
+                Some((AggregateId::from_prefix(prefix).ok()?, tombstone))
+            })
             .collect()
     }
 }
 
 impl Hidden {
     /// The only obstacle that concerns some erasures and not others.
-    pub const IN_CATALOGUE: &str = "a running broker cannot delete a schedule: stop the services, and run `controlplane erase --due`";
+    pub const IN_CATALOGUE: &str = "a schedule was created before version 0.3.0 or with `--republish`, so a running broker cannot delete it: stop the services, and run `controlplane erase --due`";
 
     /// Accepts the subject of an event, or the subject prefix of a history.
     pub fn tombstone(&self, subject: &str) -> Option<&Bytes> {

@@ -56,6 +56,7 @@ mod presence;
 mod publish;
 mod push_consumer;
 mod recovery_point;
+mod replicas;
 mod replies;
 mod scheduled_timers;
 mod segments;
@@ -177,6 +178,12 @@ impl Connection for JetStreamJournal {
                 .call_within(limit, crate::request::BACKUP_SUBJECT, Bytes::new())
         };
         Some(with_retries(limit, request).await.is_ok())
+    }
+
+    async fn is_republished(&self) -> Result<bool, Unavailable> {
+        settings::is_catalogue_republished(&self.link)
+            .await
+            .map_err(|error| Unavailable::new("read the catalog's settings", error))
     }
 
     async fn hidden(&self) -> Result<crate::erased::Hidden, Unavailable> {

@@ -137,6 +137,11 @@ pub trait Connection: Send + Sync {
         None
     }
 
+    /// Returns whether the broker republishes events to subscribers, which cannot read objects.
+    async fn is_republished(&self) -> Result<bool, Unavailable> {
+        Ok(false)
+    }
+
     /// Returns the erasures whose bytes still exist. That includes every such record that the caller has read.
     async fn hidden(&self) -> Result<erased::Hidden, Unavailable> {
         Ok(erased::Hidden::default())

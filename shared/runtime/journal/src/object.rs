@@ -1,7 +1,7 @@
-//! Content-addressed storage for payloads that are too large for a message.
+//! Content-addressed storage for payloads that are too large for a message, and for those of schedules.
 
-use contracts::canonical::Digest;
 pub use contracts::object::OBJECT_BYTES_MAX;
+use contracts::{canonical::Digest, erasure::Tombstone};
 
 use crate::Unavailable;
 
@@ -18,4 +18,9 @@ pub enum ObjectError {
     Corrupt(Digest),
     #[error(transparent)]
     Unavailable(#[from] Unavailable),
+}
+
+/// Returns whether the bytes are the object, or a tombstone that has replaced it.
+pub(crate) fn is_intact(digest: &Digest, bytes: &[u8]) -> bool {
+    Digest::of(bytes) == *digest || Tombstone::from_note(bytes).is_some()
 }

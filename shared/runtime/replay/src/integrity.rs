@@ -52,7 +52,7 @@ pub fn check_headers(
     let time = requested_at(event).unwrap_or(attributes.time);
     let aggregate = &recorded.subject.aggregate;
     let expected = Attributes::sealed(aggregate, head, event, writer, &cause, time);
-    let expected = expected.with_payload(&raw.payload).to_headers();
+    let expected = expected.with_payload(event, &raw.payload).to_headers();
     // Decoding has already verified that these are event headers.
     let found = raw.headers.iter();
     let found = found.map(|(name, value)| (name.as_str(), value.as_str()));

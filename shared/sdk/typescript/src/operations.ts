@@ -1180,7 +1180,7 @@ export interface ErasureRequest {
   erased: number;
   name: string;
   /** The targets that are still readable. */
-  pending: string[];
+  pending: (string | string)[];
   reason: string;
   requestedAt: string;
   /** The principal that first made the request. */
@@ -1245,7 +1245,7 @@ export interface ErasurePreviewInput {
   cursor?: string;
   /** Whether to ignore unknown outcomes and open incidents. */
   includeUnresolved?: boolean;
-  targets?: string[];
+  targets?: (string | string)[];
 }
 
 export interface ErasurePreviewOutput {
@@ -1268,7 +1268,7 @@ export interface ErasureRequestInput {
   name: string;
   /** Kept permanently, like the name, so it must not identify the data subject. */
   reason: string;
-  targets: string[];
+  targets: (string | string)[];
 }
 
 export interface ErasureRequestOutput {

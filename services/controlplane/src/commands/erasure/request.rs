@@ -184,7 +184,7 @@ async fn outlook(api: &Api, name: ErasureName, selected: &[ErasureCandidate]) ->
         name: Some(name.clone()),
     };
     let listed: Result<ListOutput, _> = api.call(OperationName::ErasureList, &input).await;
-    let mut lines = vec![match listed.map(|it| it.delay) {
+    let timing = match listed.map(|it| it.delay) {
         Ok(Some(delay)) => format!("delayed: {}", sanitize_text(&delay)),
         Ok(None) if selected.iter().any(|it| it.obstacle.is_some()) => {
             format!("once its obstacles are gone, each target {USUAL}")
@@ -192,17 +192,8 @@ async fn outlook(api: &Api, name: ErasureName, selected: &[ErasureCandidate]) ->
         Ok(None) => format!("the data {USUAL}"),
         // The requester may lack `retention.read`.
         Err(_) => format!("by default, data without obstacles {USUAL}"),
-    }];
-    if selected
-        .iter()
-        .any(|it| matches!(it.id.parse(), Ok(Target::Schedule(_))))
-    {
-        lines.push("however, the bytes of a schedule remain until an operator stops the control plane and runs `erase --due`".to_owned());
-    }
-    lines.push(format!(
-        "for the progress and the receipt, run `erasure show {name}`"
-    ));
-    lines.join("\n")
+    };
+    format!("{timing}\nfor the progress and the receipt, run `erasure show {name}`")
 }
 
 impl Args {

@@ -7,8 +7,8 @@ use serde_json::{Value, json};
 use testkit::user_client::UserClient;
 
 use super::{
-    AT_ONCE, DELETES_SOON, ONLY_HIDES, SUBJECT, assert_erased, contains, draft, echo, erase,
-    request, run_due, save, until_completed, up_with_small_windows,
+    AT_ONCE, DELETES_SOON, ONLY_HIDES, SUBJECT, assert_erased, contains, draft, echo, request,
+    run_due, save, until_completed, up_with_small_windows,
 };
 use crate::{
     agent::eventually,
@@ -51,7 +51,7 @@ async fn publish(world: &World) -> String {
 }
 
 /// Checks the APIs that return more than one execution.
-fn assert_unreadable(world: &World) {
+pub(super) fn assert_unreadable(world: &World) {
     for words in [
         &["execution", "list"][..],
         &["execution", "list", "--over", "nats"],
@@ -216,47 +216,4 @@ async fn a_late_legal_hold_prevails_and_a_crashed_projector_resumes() {
             .len(),
         1
     );
-}
-
-#[tokio::test]
-async fn a_schedule_is_hidden_online_and_deleted_offline() {
-    let mut world = up_with_small_windows(&AT_ONCE, &[ONLY_HIDES]).await;
-    echo(&world, SUBJECT);
-    world.ask(&[
-        "schedule",
-        "create",
-        "leap",
-        SUBJECT,
-        "--cron",
-        "0 0 29 2 *",
-        "--draft",
-        HELLO,
-    ]);
-    world
-        .type_in(&request("privacy-1", &["--containing", SUBJECT]))
-        .exits(0)
-        .stdout_has_all(&["schedule:leap", "still enabled", "erase --due"]);
-    world.process().line("erased 1 execution,").await;
-    world.ask(&["schedule", "disable", "leap"]);
-    world.process().nth_line(2, "run finished").await;
-    assert_unreadable(&world);
-    world.replays_without_differences();
-    eventually(|| {
-        world
-            .type_in(&["erasure", "show", "privacy-1"])
-            .out
-            .find("erase --due")
-    })
-    .await;
-    world.stop().await;
-
-    erase(&world, &["--due"])
-        .exits(0)
-        .stdout_has("2 already unreadable items");
-    assert!(!contains(&world.data(), SUBJECT));
-    world.again_with_env(&AT_ONCE, &[DELETES_SOON]).await;
-    until_completed(&world, "privacy-1").await;
-    assert_contains(&world.file("erasures.jsonl"), "leap");
-    world.run_hello();
-    world.replays_without_differences();
 }

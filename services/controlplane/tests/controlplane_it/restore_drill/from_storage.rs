@@ -107,7 +107,7 @@ async fn a_restore_fences_the_original_and_keeps_its_spending_and_slots() {
     original.wait_until(&open, "execution.step.started").await;
 
     original
-        .type_in(&["backup", "status"])
+        .type_in(&["backup", "--status"])
         .exits(0)
         .stdout_has("behind the log");
     assert!(original.ask(&["status"])["backup"].is_object());

@@ -146,8 +146,8 @@ fn event_headers() -> Value {
         optional_header(
             "ce-dataref",
             json!({ "type": "string", "pattern": "^sha256:[0-9a-f]{64}$" }),
-            "The digest of a payload larger than 256 KiB. The message body is then empty, and query \
-             operations return the payload.",
+            "The digest of a payload larger than 256 KiB, or of a schedule that was created before republishing \
+             was enabled. The message body is then empty, and query operations return the payload.",
         ),
     ];
     let republished = [

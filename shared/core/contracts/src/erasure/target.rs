@@ -137,7 +137,13 @@ impl JsonSchema for Target {
         json_schema!({
             "type": "string",
             "maxLength": 72,
-            "pattern": "^((execution|task):[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}|message:[1-9][0-9]{0,17}|schedule:[a-z0-9-]{1,63})$",
+            "anyOf": [
+                {
+                    "type": "string",
+                    "pattern": "^((execution|task):[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}|message:[1-9][0-9]{0,17})$",
+                },
+                { "type": "string", "pattern": "^schedule:[a-z0-9-]{1,63}$" },
+            ],
         })
     }
 }

@@ -11,7 +11,7 @@ use crate::{
     hold::HoldScope,
     ids::{
         BlockId, DestinationName, DraftId, ExecutionId, InstallationId, IntentId, PlanId,
-        QuestionId, RunId, ScheduleId, SignalName, SkillKey, SkillVersion, StepId,
+        QuestionId, RunId, ScheduleId, SignalName, SkillKey, SkillVersion, StepId, WorkspaceId,
     },
     manifest::SkillManifest,
     notice::NoticeRule,
@@ -392,6 +392,9 @@ payload! {
     /// A schedule was created or replaced. It submits an intent at the specified times on behalf of `by`.
     ScheduleCreated {
         schedule_id: ScheduleId,
+        /// Present if the payload is stored outside the catalog, where it can be erased without a restart.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        workspace_id: Option<WorkspaceId>,
         cron: String,
         time_zone: String,
         #[schemars(extend("x-pii" = true))]
@@ -418,6 +421,9 @@ payload! {
     /// A schedule was disabled and will submit no more intents.
     ScheduleDisabled {
         schedule_id: ScheduleId,
+        /// Present if the payload is stored outside the catalog, where it can be erased without a restart.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        workspace_id: Option<WorkspaceId>,
         by: Actor,
         #[serde(default, skip_serializing_if = "Option::is_none")]
         reason: Option<String>,

@@ -196,6 +196,7 @@ fn schedules(event: EventName) -> Value {
     match event {
         EventName::ScheduleCreated => json!({
             "scheduleId": "nightly",
+            "workspaceId": "acme",
             "cron": "30 2 * * MON-FRI",
             "timeZone": "Europe/Berlin",
             "text": "Refund what came back yesterday",
@@ -212,6 +213,7 @@ fn schedules(event: EventName) -> Value {
         }),
         EventName::ScheduleDisabled => json!({
             "scheduleId": "nightly",
+            "workspaceId": "acme",
             "by": ada(),
             "reason": "refunds are made at once now",
             "disabledAt": AT,

@@ -36,6 +36,7 @@ fn at(ms: i64) -> Timestamp {
 fn hourly() -> ScheduleCreated {
     let draft = draft(&[step("a")]);
     ScheduleCreated {
+        workspace_id: None,
         schedule_id: "hourly".parse().unwrap(),
         cron: "0 * * * *".to_owned(),
         time_zone: "UTC".to_owned(),

@@ -15,6 +15,7 @@ use tokio::task::spawn_blocking;
 use super::{Generation, error::StorageError};
 use crate::{
     archive::segment::{Contents, decode_block, decode_segment, encode_segment, reencode_segment},
+    object::is_intact,
     stored::StoredMessage,
 };
 
@@ -160,6 +161,15 @@ impl Generation {
         self.write(&object_file(digest), bytes).await
     }
 
+    pub(crate) async fn replace_object(
+        &self,
+        digest: &Digest,
+        tombstone: &Bytes,
+    ) -> Result<(), StorageError> {
+        self.write_object(digest, tombstone).await?;
+        self.prune(&object_file(digest)).await
+    }
+
     pub(crate) async fn destroy_object(&self, digest: &Digest) -> Result<(), StorageError> {
         let name = object_file(digest);
         self.delete(&name).await?;
@@ -182,7 +192,7 @@ impl Generation {
     pub(crate) async fn object(&self, digest: &Digest) -> Result<Option<Bytes>, StorageError> {
         let name = object_file(digest);
         match self.read::<Bytes>(&name).await {
-            Ok(bytes) if Digest::of(&bytes) == *digest => Ok(Some(bytes)),
+            Ok(bytes) if is_intact(digest, &bytes) => Ok(Some(bytes)),
             Ok(_) => Err(self.corrupt(&name)),
             // An unmounted storage is an outage, and must not make the event look corrupt.
             Err(StorageError::Missing { .. }) => self.bytes(super::DESCRIPTION).await.map(|_| None),

@@ -51,6 +51,7 @@ pub struct Archiver {
     sealed: Mutex<BTreeMap<(StreamId, u64), Arc<SealedWindow>>>,
     /// Held during a migration, for which both archiving and the backup wait.
     migrating: tokio::sync::Mutex<()>,
+    purge_duration: Mutex<Duration>,
 }
 
 /// The digests that this archiver recorded while archiving a window. Verification compares the archive against
@@ -145,6 +146,7 @@ impl Archiver {
             reader: Mutex::default(),
             sealed: Mutex::default(),
             migrating: tokio::sync::Mutex::default(),
+            purge_duration: Mutex::default(),
         })
     }
 
@@ -494,9 +496,16 @@ impl Archiver {
         }
         // The purge keeps this sequence and everything after it.
         let request = json!({ "seq": window.last + 1 });
+        let started = tokio::time::Instant::now();
         self.purge_stream(&stream.name(), request).await?;
+        *lock(&self.purge_duration) = started.elapsed();
         self.evict_digests(stream, window.index);
         Ok(PurgeOutcome::UpTo(window.last))
+    }
+
+    /// Returns how long the latest purge blocked its stream, which excludes the time spent in the storage.
+    pub fn purge_duration(&self) -> Duration {
+        *lock(&self.purge_duration)
     }
 
     pub(super) async fn purge_stream(

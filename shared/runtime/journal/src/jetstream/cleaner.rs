@@ -14,6 +14,8 @@ pub struct Cleaner<'a> {
     points: VecDeque<RecoveryPoint>,
     has_discarded_generations: bool,
     has_discarded_parts: bool,
+    /// Whether every server was following in the previous round.
+    had_all_servers: bool,
 }
 
 impl<'a> Cleaner<'a> {
@@ -23,6 +25,7 @@ impl<'a> Cleaner<'a> {
             points: VecDeque::new(),
             has_discarded_generations: false,
             has_discarded_parts: false,
+            had_all_servers: false,
         }
     }
 
@@ -39,10 +42,14 @@ impl<'a> Cleaner<'a> {
             let now = journal.time.now(&journal.link).await?;
             self.has_discarded_generations = generation.activate(now).await?;
         }
-        // In the first round, readers may still be using the broker's archive.
-        if !self.has_discarded_parts && !self.points.is_empty() {
-            self.archiver.discard_migrated().await?;
-            self.has_discarded_parts = true;
+        if !self.has_discarded_parts {
+            // One round lets readers finish with the broker's archive, and every server store the padding after it.
+            let has_all_servers = self.archiver.absent_replica().await?.is_none();
+            if has_all_servers && self.had_all_servers {
+                self.archiver.discard_migrated().await?;
+                self.has_discarded_parts = true;
+            }
+            self.had_all_servers = has_all_servers;
         }
         newest.delete_old_points(&generation).await?;
         self.points.push_back(newest);

@@ -7,6 +7,7 @@ use async_nats::{
     jetstream::{message::StreamMessage, stream::RawMessage},
 };
 use contracts::{
+    canonical::Digest,
     envelope::is_broker_header,
     position::{Position, StreamId},
     time::Timestamp,
@@ -328,6 +329,9 @@ impl JetStreamJournal {
             Err(_) => {}
         }
         match self.get(&digest).await {
+            Ok(tombstone) if Digest::of(&tombstone) != digest => {
+                Ok(Entry::new(position, raw.erased(&tombstone)))
+            }
             Ok(payload) => {
                 raw.payload = payload;
                 Ok(Entry::new(position, raw))

@@ -3,9 +3,10 @@
 //! * `state`: what all processes share; `overlay`: applies it to reads and appends
 //! * `hiding`: makes data unreadable
 //! * `sweeper`: deletes its bytes from the `broker` and the `stored` files; `padding`: fills the broker's blocks
-//! * `pace`: the waiting times
+//! * `due`: what a sweep covers; `pace`: the waiting times
 
 mod broker;
+mod due;
 mod hiding;
 mod overlay;
 mod pace;

@@ -13,12 +13,12 @@ use super::{
 };
 use crate::{
     layout::OBJECTS,
-    object::{OBJECT_BYTES_MAX, ObjectError, PIECE_BYTES},
+    object::{OBJECT_BYTES_MAX, ObjectError, PIECE_BYTES, is_intact},
     stored::StoredMessage,
 };
 
 impl JetStreamJournal {
-    /// Stores `bytes`, whose digest must be `digest`.
+    /// Stores the object that has this digest, or its tombstone.
     pub(super) async fn put(&self, digest: Digest, bytes: Bytes) -> Result<Digest, ObjectError> {
         if bytes.len() > OBJECT_BYTES_MAX {
             return Err(ObjectError::TooLarge { bytes: bytes.len() });
@@ -62,13 +62,13 @@ impl JetStreamJournal {
 
     pub(super) async fn get_from_broker(&self, digest: &Digest) -> Result<Bytes, ObjectError> {
         let nearest = self.read_replica_pieces(digest).await?;
-        if Digest::of(&nearest) == *digest {
+        if is_intact(digest, &nearest) {
             return Ok(nearest);
         }
         // The digest does not match, possibly because the replica is lagging, so read from the leader.
         match self.read_leader_pieces(digest).await? {
             None => Err(ObjectError::Missing(*digest)),
-            Some(bytes) if Digest::of(&bytes) == *digest => Ok(bytes),
+            Some(bytes) if is_intact(digest, &bytes) => Ok(bytes),
             Some(_) => Err(ObjectError::Corrupt(*digest)),
         }
     }

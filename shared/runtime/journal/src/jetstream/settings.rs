@@ -317,6 +317,11 @@ struct State {
 }
 
 /// Returns the settings of a stream, or `None` if it does not exist.
+pub(super) async fn is_catalogue_republished(link: &Link) -> Result<bool, ConnectError> {
+    let found = find(link, &StreamId::Catalogue.name()).await?;
+    Ok(found.as_ref().is_some_and(is_republished))
+}
+
 async fn find(link: &Link, name: &str) -> Result<Option<Map<String, Value>>, ConnectError> {
     Ok(info(link, name).await?.map(|info| info.config))
 }

@@ -230,6 +230,42 @@ async fn a_restored_log_hides_the_same_data_and_rewrites_only_its_segments() {
 }
 
 #[tokio::test]
+async fn a_damaged_segment_delays_only_its_own_erasures() {
+    let world = World::one_server(1).await;
+    let place = Place::new();
+    place.attach(&world).await;
+    let journal = world.journal().await;
+    let delayed = personal(&*journal).await;
+    written(&world, 2).await;
+    world.archive(STREAM).await;
+    let histories = [personal(&*journal).await, delayed];
+    let archiver = archiver_of(&world).await;
+    for history in histories.chunks(1) {
+        hide(&archiver, &*journal, history).await;
+    }
+    let segment = place.file("log/CONTROL_PLANE_00/0000000000");
+    let intact = fs::read(&segment).unwrap();
+    fs::write(&segment, "damaged").unwrap();
+
+    let sweeper = Sweeper::new(&archiver);
+    for (history, is_damaged) in histories.iter().zip([true, false]) {
+        let swept = sweeper.sweep().await;
+        assert_eq!(swept.len(), 1);
+        assert!(swept[0].tombstones.contains_key(history.prefix()));
+        sweeper.finish(&swept).await.unwrap();
+        let obstacle = world.journal().await.hidden().await.unwrap().obstacle;
+        assert_eq!(
+            obstacle.is_some_and(|it| it.contains("damaged")),
+            is_damaged
+        );
+        if is_damaged {
+            fs::write(&segment, &intact).unwrap();
+        }
+    }
+    assert_erased(&*world.journal().await, &histories).await;
+}
+
+#[tokio::test]
 async fn a_sweep_of_a_migrated_cluster_waits_for_a_server_that_is_down() {
     let mut world = World::three_servers(1).await;
     let journal = world.journal().await;

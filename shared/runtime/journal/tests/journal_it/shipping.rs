@@ -34,15 +34,16 @@ pub async fn restore(generation: &Generation) -> (World, Generation) {
             .await
             .unwrap();
     }
+    let options = ConnectOptions::new(server.url(), "test").streams(recovery.stream_count);
+    let journal = journal::jetstream::JetStreamJournal::connect(&options)
+        .await
+        .unwrap();
     let world = World::One {
         server,
         count: recovery.stream_count,
         durability: Durability::Process,
     };
-    recovery
-        .load_objects(&*world.journal().await)
-        .await
-        .unwrap();
+    recovery.load_objects(&journal).await.unwrap();
     let binding = generation.binding();
     let succession = Succession {
         installation: binding.installation,

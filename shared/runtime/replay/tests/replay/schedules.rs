@@ -32,6 +32,7 @@ pub fn id() -> ScheduleId {
 pub async fn all(world: &mut World) {
     let now = world.in_ms(0);
     let wanted = ScheduleCreated {
+        workspace_id: None,
         schedule_id: id(),
         cron: "0 * * * *".to_owned(),
         time_zone: "Europe/Berlin".to_owned(),

@@ -1202,7 +1202,7 @@ class ErasureRequest(TypedDict):
     erased: int
     name: str
     # The targets that are still readable.
-    pending: list[str]
+    pending: list[str | str]
     reason: str
     requestedAt: str
     # The principal that first made the request.
@@ -1263,7 +1263,7 @@ class ErasurePreviewInput(TypedDict):
     cursor: NotRequired[str]
     # Whether to ignore unknown outcomes and open incidents.
     includeUnresolved: NotRequired[bool]
-    targets: NotRequired[list[str]]
+    targets: NotRequired[list[str | str]]
 
 
 class ErasurePreviewOutput(TypedDict):
@@ -1286,7 +1286,7 @@ class ErasureRequestInput(TypedDict):
     name: str
     # Kept permanently, like the name, so it must not identify the data subject.
     reason: str
-    targets: list[str]
+    targets: list[str | str]
 
 
 class ErasureRequestOutput(TypedDict):

@@ -5,13 +5,14 @@ use std::path::{Path, PathBuf};
 use client::failure::Failure;
 use contracts::{event::Service, time::Timestamp, wording::count};
 use journal::{
+    Connection as _,
     generation::{Binding, Generation, Settings, StorageError, StoredArchive},
-    jetstream::{Recovery, Snapshot, SnapshotClient},
+    jetstream::{JetStreamJournal, Recovery, Snapshot, SnapshotClient},
     layout::{ARCHIVE, StreamCount},
 };
 
 use super::{Backup, MANIFEST_FILE, snapshot_error, snapshot_path};
-use crate::{broker::BrokerSettings, storage::failure};
+use crate::{broker::BrokerSettings, log::connection_error, storage::failure};
 
 pub enum Source {
     Full {
@@ -198,9 +199,11 @@ impl Source {
         let Self::Storage(recovery) = self else {
             return Ok(());
         };
-        let journal =
-            crate::log::connect(&broker.required_options(Service::Intake.as_str())?).await?;
-        let loaded = recovery.load_objects(journal.as_ref()).await;
+        let options = broker.required_options(Service::Intake.as_str())?;
+        let journal = Box::pin(JetStreamJournal::connect(&options))
+            .await
+            .map_err(connection_error)?;
+        let loaded = recovery.load_objects(&journal).await;
         journal.close().await;
         loaded.map_err(failure)
     }

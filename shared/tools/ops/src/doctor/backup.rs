@@ -96,7 +96,7 @@ pub async fn summary(reader: &ConnectOptions) -> Finding {
     };
     Finding::warning(
         format!("cannot be checked ({cause})"),
-        "see `controlplane backup status`",
+        "see `controlplane backup --status`",
     )
 }
 

@@ -330,6 +330,7 @@ pub fn sample(name: EventName, world: &World) -> Event {
         }
         .into(),
         EventName::ScheduleCreated => intake::ScheduleCreated {
+            workspace_id: None,
             schedule_id: "nightly".parse().unwrap(),
             cron: String::new(),
             time_zone: String::new(),
@@ -348,6 +349,7 @@ pub fn sample(name: EventName, world: &World) -> Event {
         }
         .into(),
         EventName::ScheduleDisabled => intake::ScheduleDisabled {
+            workspace_id: None,
             schedule_id: "nightly".parse().unwrap(),
             by,
             reason: None,

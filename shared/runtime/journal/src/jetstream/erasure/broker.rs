@@ -7,72 +7,34 @@ use std::{
 
 use contracts::{canonical::Digest, position::StreamId};
 use futures::FutureExt as _;
-use serde::{Deserialize, de::IgnoredAny};
-use serde_json::{Value, json};
+use serde::de::IgnoredAny;
+use serde_json::json;
 use tokio::time::{Instant, sleep};
 
-use super::{pace::later, state::Padding, sweeper::Sweeper};
+use super::{due::Due, pace::later, state::Padding, sweeper::Sweeper};
 use crate::{
     archive::{ArchiveError, PurgeOutcome, SealDue},
     erased::Hidden,
     generation::StorageError,
-    jetstream::{
-        call::{CallError, READ_TIMEOUT},
-        journal::StreamSize,
-    },
-    layout::{ARCHIVE, OBJECTS, REJECTED},
+    jetstream::call::CallError,
+    layout::{OBJECTS, REJECTED},
 };
 
 /// A purge blocks appends for about 10 ms per window.
 const PURGE_WINDOWS_MAX: u64 = 16;
 
-/// A replica of a busy stream is always a few entries behind, and responds to a heartbeat every second.
-const REPLICA_LAG_MAX: u64 = 1_000;
-const REPLICA_SILENCE_MAX: Duration = Duration::from_secs(3);
-
-#[derive(Deserialize)]
-struct StreamInfo {
-    state: StreamSize,
-    #[serde(default)]
-    cluster: Cluster,
-}
-
-#[derive(Default, Deserialize)]
-#[serde(default)]
-struct Cluster {
-    replicas: Vec<Replica>,
-}
-
-#[derive(Default, Deserialize)]
-#[serde(default)]
-struct Replica {
-    name: String,
-    current: bool,
-    offline: bool,
-    lag: u64,
-    /// The nanoseconds since its last response, or zero if there has been none.
-    active: u64,
-}
-
-impl Replica {
-    fn is_following(&self) -> bool {
-        let responds = self.active > 0 && Duration::from_nanos(self.active) < REPLICA_SILENCE_MAX;
-        responds && !self.offline && (self.current || self.lag <= REPLICA_LAG_MAX)
-    }
-}
-
 impl Sweeper<'_> {
-    pub(super) async fn delete_from_broker(&self, due: &Hidden) -> Result<(), StorageError> {
+    pub(super) async fn delete_from_broker(&self, due: &Due) -> Result<(), StorageError> {
+        let last = self.last_sequences(&due.hidden).boxed().await?;
         let objects = self.pad_objects().await?;
-        let last = self.last_sequences(due).boxed().await?;
         for (stream, through) in self.pad_logs(&last).boxed().await? {
             self.purge_log(stream, through).boxed().await?;
         }
-        self.purge_objects(objects).boxed().await?;
+        self.purge_objects(objects, due).boxed().await?;
         self.archiver.discard_migrated().boxed().await?;
         // A server that misses the deletion of a single message would not overwrite it later.
         self.await_replicas(Duration::ZERO).await?;
-        self.delete_rejections(due).await?;
+        self.delete_rejections(&due.hidden).await?;
         Ok(self.await_replicas(self.pace.compaction).await?)
     }
 
@@ -84,7 +46,7 @@ impl Sweeper<'_> {
         last: &BTreeMap<StreamId, u64>,
     ) -> Result<BTreeMap<StreamId, u64>, StorageError> {
         let archiver = self.archiver;
-        let is_replicated = self.is_replicated().await?;
+        let is_replicated = self.archiver.is_replicated().await?;
         loop {
             let mut ends = BTreeMap::new();
             let mut paddings = Vec::new();
@@ -114,9 +76,10 @@ impl Sweeper<'_> {
         let journal = self.journal;
         let mut last = BTreeMap::new();
         for erasure in &due.erasures {
-            for history in erasure.histories() {
+            for (history, _) in erasure.histories() {
                 let stream = journal.count.stream_of(&history);
-                if let Some((sequence, raw)) = journal.leader_head(&history, stream).await?
+                if stream != StreamId::Catalogue
+                    && let Some((sequence, raw)) = journal.leader_head(&history, stream).await?
                     && raw.stub().is_none()
                 {
                     let known = last.entry(stream).or_default();
@@ -124,7 +87,7 @@ impl Sweeper<'_> {
                 }
             }
         }
-        for (stream, index) in self.windows(due).await?.into_iter().rev() {
+        for (stream, index) in self.windows(&due.erasures).await?.into_iter().rev() {
             if last
                 .get(&stream)
                 .is_none_or(|it| *it < journal.window.window(index).last)
@@ -144,6 +107,7 @@ impl Sweeper<'_> {
 
     async fn purge_log(&self, stream: StreamId, through: u64) -> Result<(), StorageError> {
         let archiver = self.archiver;
+        assert_ne!(stream, StreamId::Catalogue, "the catalog is never purged");
         archiver.expedite(stream, through);
         let end = archiver.complete_windows(through);
         loop {
@@ -193,7 +157,7 @@ impl Sweeper<'_> {
     /// Any block of objects can have erased data, because an append that failed leaves its payload behind.
     async fn pad_objects(&self) -> Result<Option<Padding>, StorageError> {
         let mut padding = self.object_padding.lock().await;
-        let size = self.info(OBJECTS).await?.state;
+        let size = self.archiver.stream_info(OBJECTS).await?.state;
         let earlier = self.journal.erasure_state().await?.paddings.remove(OBJECTS);
         let is_clean = size.messages == 0 && size.last_seq == earlier.map_or(0, |it| it.through);
         if padding.is_none() && !is_clean {
@@ -203,7 +167,7 @@ impl Sweeper<'_> {
     }
 
     /// Purges all earlier objects, and puts back those of live events. In between, readers use the storage.
-    async fn purge_objects(&self, padding: Option<Padding>) -> Result<(), StorageError> {
+    async fn purge_objects(&self, padding: Option<Padding>, due: &Due) -> Result<(), StorageError> {
         let journal = self.journal;
         let generation = journal.tier.generation().await?;
         if let Some(padding) = padding {
@@ -218,7 +182,9 @@ impl Sweeper<'_> {
                 .await?;
         }
         for digest in self.live_objects().await? {
-            if journal.get_from_broker(&digest).await.is_err()
+            if let Some(tombstone) = due.replacements.get(&digest) {
+                journal.put(digest, tombstone.clone()).await?;
+            } else if journal.get_from_broker(&digest).await.is_err()
                 && let Some(bytes) = generation.object(&digest).await?
             {
                 journal.put(digest, bytes).await?;
@@ -262,15 +228,11 @@ impl Sweeper<'_> {
         Ok(())
     }
 
-    async fn is_replicated(&self) -> Result<bool, CallError> {
-        Ok(!self.info(ARCHIVE).await?.cluster.replicas.is_empty())
-    }
-
     /// Waits until all servers have followed the leaders for a period.
     async fn await_replicas(&self, period: Duration) -> Result<(), CallError> {
         let mut present_since = None;
         loop {
-            if let Some(name) = self.absent_replica().await? {
+            if let Some(name) = self.archiver.absent_replica().await? {
                 present_since = None;
                 let obstacle = format!(
                     "the server `{name}` is down or behind, and may still have the data: start it, or remove it from the cluster and destroy its disk"
@@ -279,31 +241,11 @@ impl Sweeper<'_> {
             } else {
                 self.report(None).await?;
                 let since = *present_since.get_or_insert_with(Instant::now);
-                if since.elapsed() >= period || !self.is_replicated().await? {
+                if since.elapsed() >= period || !self.archiver.is_replicated().await? {
                     return Ok(());
                 }
             }
             sleep(self.pace.recheck).await;
         }
-    }
-
-    async fn absent_replica(&self) -> Result<Option<String>, CallError> {
-        let mut streams = [ARCHIVE, OBJECTS, REJECTED].map(str::to_owned).to_vec();
-        streams.extend(self.archiver.streams().into_iter().map(StreamId::name));
-        for stream in streams {
-            let replicas = self.info(&stream).await?.cluster.replicas;
-            if let Some(absent) = replicas.into_iter().find(|it| !it.is_following()) {
-                return Ok(Some(absent.name));
-            }
-        }
-        Ok(None)
-    }
-
-    async fn info(&self, stream: &str) -> Result<StreamInfo, CallError> {
-        let operation = format!("STREAM.INFO.{stream}");
-        self.journal
-            .link
-            .api_with_retries(&operation, &Value::Null, READ_TIMEOUT)
-            .await
     }
 }

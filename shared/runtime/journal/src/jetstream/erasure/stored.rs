@@ -1,15 +1,15 @@
 //! Deletes erased data from the storage: its segments, large payloads, backup files and earlier generations.
 
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, sync::Arc};
 
 use contracts::position::StreamId;
 use futures::FutureExt as _;
 use tokio::time::sleep;
 
-use super::{pace::PROPAGATION, sweeper::Sweeper};
+use super::{due::Due, pace::PROPAGATION, sweeper::Sweeper};
 use crate::{
     Unavailable,
-    erased::Hidden,
+    erased::{Hidden, PendingErasure},
     generation::{Generation, StorageError, window_file},
     jetstream::{
         recovery_point::{RECENT, RecoveryPoint},
@@ -18,15 +18,18 @@ use crate::{
 };
 
 impl Sweeper<'_> {
-    pub(super) async fn delete_from_storage(&self, due: &Hidden) -> Result<(), StorageError> {
+    pub(super) async fn delete_from_storage(&self, due: &Due) -> Result<(), StorageError> {
         let journal = self.journal;
         let generation = journal.tier.generation().await?;
         // INVARIANT: before a segment changes, every remaining recovery point has the record.
         self.replace_backup(&generation).boxed().await?;
-        for (stream, index) in self.windows(due).await? {
-            self.rewrite(&generation, &window_file(stream, index), due)
+        for (stream, index) in self.windows(&due.hidden.erasures).await? {
+            self.rewrite(&generation, &window_file(stream, index), &due.hidden)
                 .boxed()
                 .await?;
+        }
+        for (digest, tombstone) in &due.replacements {
+            generation.replace_object(digest, tombstone).await?;
         }
         let now = journal.now().await?;
         journal
@@ -39,11 +42,11 @@ impl Sweeper<'_> {
     /// Returns the archived windows that contain the erased histories.
     pub(super) async fn windows(
         &self,
-        due: &Hidden,
+        erasures: &[Arc<PendingErasure>],
     ) -> Result<BTreeSet<(StreamId, u64)>, StorageError> {
         let mut windows = BTreeSet::new();
-        for erasure in &due.erasures {
-            for history in erasure.histories() {
+        for erasure in erasures {
+            for (history, _) in erasure.histories() {
                 if let Some(entry) = self.journal.index_entry(&history).await? {
                     let stream = self.journal.count.stream_of(&history);
                     windows.extend(entry.windows().into_iter().map(|it| (stream, it)));

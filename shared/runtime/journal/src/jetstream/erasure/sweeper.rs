@@ -2,18 +2,18 @@
 
 use std::{convert::Infallible, sync::Arc};
 
-use contracts::position::StreamId;
 use futures::FutureExt as _;
 use tokio::{sync::Mutex, time::sleep};
 use uuid::Uuid;
 
 use super::{
-    pace::{FREEZE, Pace, later},
+    due::{DAMAGED, Due},
+    pace::{Pace, later},
     state::{Lease, Padding, unique_id},
 };
 use crate::{
     Unavailable,
-    erased::{Hidden, PendingErasure},
+    erased::PendingErasure,
     format_error_chain,
     generation::StorageError,
     jetstream::{archiver::Archiver, call::CallError, journal::JetStreamJournal},
@@ -47,14 +47,16 @@ impl<'a> Sweeper<'a> {
     /// waits while another process is sweeping.
     pub async fn sweep(&self) -> Vec<Arc<PendingErasure>> {
         let mut attempted = Vec::new();
+        let mut has_found_damage = false;
         loop {
             let attempt = async {
-                let due = self.due().await?;
-                if due.erasures.is_empty() {
-                    self.report(due.obstacle).await?;
-                    return Ok(Some(Vec::new()));
+                let due = self.due(has_found_damage).boxed().await?;
+                if due.hidden.erasures.is_empty() {
+                    let awaits_repair = due.hidden.obstacle.as_deref() == Some(DAMAGED);
+                    self.report(due.hidden.obstacle).await?;
+                    return Ok((!awaits_repair).then(Vec::new));
                 }
-                let records: Vec<_> = due.erasures.iter().map(|it| it.record).collect();
+                let records: Vec<_> = due.hidden.erasures.iter().map(|it| it.record).collect();
                 if records != attempted {
                     attempted = records;
                     *self.object_padding.lock().await = None;
@@ -66,13 +68,14 @@ impl<'a> Sweeper<'a> {
                     deleted = self.delete(&due).boxed() => deleted?,
                     Err(lost) = self.keep_lease().boxed() => return Err(lost),
                 }
-                self.report(due.obstacle).await?;
-                Ok(Some(due.erasures))
+                self.report(due.hidden.obstacle).await?;
+                Ok(Some(due.hidden.erasures))
             };
             match attempt.boxed().await {
                 Ok(Some(swept)) => return swept,
                 Ok(None) => {}
                 Err(error) => {
+                    has_found_damage |= error.is_damage();
                     let reason = format_error_chain(&error);
                     tracing::warn!(reason, "deleting erased data failed, will retry");
                     // If the broker is unavailable, no request can be queried either.
@@ -94,7 +97,7 @@ impl<'a> Sweeper<'a> {
     }
 
     /// The broker comes first, because the backup and the archiver copy whatever it still has to the storage.
-    async fn delete(&self, due: &Hidden) -> Result<(), StorageError> {
+    async fn delete(&self, due: &Due) -> Result<(), StorageError> {
         self.journal.binding().await?;
         self.journal
             .tier
@@ -104,43 +107,6 @@ impl<'a> Sweeper<'a> {
             .await?;
         self.delete_from_broker(due).boxed().await?;
         self.delete_from_storage(due).boxed().await
-    }
-
-    /// Returns the erasures that a sweep can complete, and withdraws those that were never recorded.
-    async fn due(&self) -> Result<Hidden, StorageError> {
-        let journal = self.journal;
-        for (record, announced) in journal.erasure_state().await?.erasures {
-            if later(announced.at, 2 * FREEZE) < journal.now().await?
-                && !journal.is_recorded(record, &announced).await?
-            {
-                journal.binding().await?;
-                self.archiver.withdraw(record).await?;
-            }
-        }
-        let mut due = Hidden::default();
-        for erasure in &journal.reload_view().await?.hidden.erasures {
-            if self.is_in_catalogue(erasure).await? {
-                due.obstacle = Some(Hidden::IN_CATALOGUE.to_owned());
-            } else {
-                due.erasures.push(Arc::clone(erasure));
-            }
-        }
-        Ok(due)
-    }
-
-    async fn is_in_catalogue(&self, erasure: &PendingErasure) -> Result<bool, StorageError> {
-        for history in erasure.histories() {
-            if history.kind().in_catalogue() {
-                let head = self
-                    .journal
-                    .leader_head(&history, StreamId::Catalogue)
-                    .await?;
-                if head.is_some_and(|(_, raw)| raw.stub().is_none()) {
-                    return Ok(true);
-                }
-            }
-        }
-        Ok(false)
     }
 
     pub(super) async fn report(&self, obstacle: Option<String>) -> Result<(), CallError> {

@@ -21,10 +21,9 @@ use super::{
     queues::SavedStream,
 };
 use crate::{
-    Objects,
     archive::WindowSize,
     generation::{Generation, StorageError, StoredArchive},
-    jetstream::recovery_point::RecoveryPoint,
+    jetstream::{JetStreamJournal, recovery_point::RecoveryPoint},
     layout::StreamCount,
     stored::StoredMessage,
 };
@@ -200,13 +199,13 @@ impl Recovery {
     }
 
     /// Stores the large payloads of the loaded events. Call this after loading all streams.
-    pub async fn load_objects(&self, journal: &dyn Objects) -> Result<(), StorageError> {
+    pub async fn load_objects(&self, journal: &JetStreamJournal) -> Result<(), StorageError> {
         let generation = &self.archive.generation;
         for name in self.segments.values().flatten() {
             for digest in &generation.contents(name).await?.objects {
                 // Replay reports an event whose payload is missing.
                 if let Some(bytes) = generation.object(digest).await? {
-                    journal.put_object(bytes).await?;
+                    journal.put(*digest, bytes).await?;
                 }
             }
         }
