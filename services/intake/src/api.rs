@@ -33,7 +33,8 @@ use crate::{
     caller_step,
     command_response::{created, execution_path, respond_ok},
     connection, correct, erasure, event, execution, hold, incident, intent, many, message, notice,
-    plan, policy, principal, quota, repeat, resolve, retention, run, schedule, size, skill,
+    plan, policy, principal, quota, repeat, resolve, restriction, retention, run, schedule, size,
+    skill,
     state::Intake,
     step, task, workspace,
 };
@@ -137,7 +138,7 @@ async fn handle_request(
                 "request rejected"
             );
         }
-        result
+        Ok(restriction::await_backup(&call, result?).await)
     };
     let result = handling
         .instrument(logging::operation_span(operation.entry().key))

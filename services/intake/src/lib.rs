@@ -22,6 +22,7 @@
 //!   [`connection`], [`workspace`]: the commands
 //! * [`caller_step`]: authorizes the calls that run in their caller
 //! * [`slack`]: votes from the buttons of Slack messages
+//! * [`restriction`]: waits for the backup of revocations, holds and similar commands
 //! * [`error_response`]: converts rejections and failures to responses
 
 mod api;
@@ -54,6 +55,7 @@ mod quota;
 mod repeat;
 mod repetitions;
 mod resolve;
+mod restriction;
 mod retention;
 mod run;
 mod schedule;

@@ -115,7 +115,7 @@ async fn print_report(global: &GlobalArgs) -> Result<(), Failure> {
             .selected_workspace()
             .map_or_else(|| Status::read(&global.context_sibling("")), |_| None),
         tools,
-        backup: backup_health(global).await,
+        backup: backup::summary(&global.context()?).await,
         trial: policy.map(|it| it.bundle.trial),
         holds: query(api, OperationName::HoldList, json!({})).await?,
         approvals: query(
@@ -133,12 +133,6 @@ async fn print_report(global: &GlobalArgs) -> Result<(), Failure> {
         .screen
         .print_result(&report, || report.render(session.screen));
     Ok(())
-}
-
-async fn backup_health(global: &GlobalArgs) -> Option<Finding> {
-    let context = global.context().ok().filter(|it| it.reader.is_some())?;
-    let reader = ops::log::reader_options(&context).ok()?;
-    Some(backup::summary(&reader).await)
 }
 
 async fn query<T: DeserializeOwned>(

@@ -70,3 +70,6 @@ pub mod summary;
 pub mod task;
 pub mod trace;
 pub mod workspace;
+
+/// The header of a successful HTTP response that has a warning for the user.
+pub const WARNING_HEADER: &str = "control-plane-warning";

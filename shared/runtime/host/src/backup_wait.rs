@@ -11,6 +11,11 @@ use crate::process::Host;
 const WAIT_MAX: Duration = Duration::from_secs(3);
 
 impl Host {
+    /// Waits for the backup of all stored events, and returns whether it did not finish in time.
+    pub async fn is_backup_behind(&self) -> bool {
+        self.journal.await_backup(WAIT_MAX).await == Some(false)
+    }
+
     /// Returns whether it waited, in which case the attempt may have been held or cancelled since.
     pub async fn await_backup(&self, step: &StepId, timeout_at: Timestamp) -> bool {
         let remaining = Duration::from_millis(timeout_at.since_ms(self.now()));

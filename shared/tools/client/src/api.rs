@@ -13,6 +13,7 @@ use std::{
 use contracts::{
     canonical::decimal,
     ids::{PrincipalId, WorkspaceId},
+    operations::WARNING_HEADER,
     registry::{Kind, OperationName},
 };
 use outbound::{Options, SetupError, Tls};
@@ -250,6 +251,9 @@ impl Api {
             request = request.header(name, value);
         }
         let response = self.client.send(&url, request.body(input)).await?;
+        if let Some(Ok(warning)) = response.headers().get(WARNING_HEADER).map(|it| it.to_str()) {
+            eprintln!("warning: {warning}");
+        }
         let body = response.bytes().await;
         parse_output(&url, &body.map_err(|error| unreachable_error(&url, error))?)
     }

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use client::{api::Api, failure::Failure};
 use contracts::{ids::PrincipalId, operations::principal::PrincipalSummary};
+use ops::doctor::{backup, finding::State};
 use terminal::session::GlobalArgs;
 use tokio::time::{sleep, timeout};
 
@@ -43,6 +44,12 @@ pub async fn confirm(
             .screen()
             .with_notes_to_stderr()
             .note("warning", &warning);
+    } else if let Ok(context) = global.context()
+        && let Some(backup) = backup::summary(&context)
+            .await
+            .filter(|it| it.state != State::Well)
+    {
+        eprintln!("warning: a restore could lose this change; backup: {backup}");
     }
     Ok(())
 }

@@ -6,12 +6,12 @@ use std::{
     time::Duration,
 };
 
-use client::failure::Failure;
+use client::{context::Context, failure::Failure};
 use contracts::wording::count;
 use journal::{
     Connection as _, format_error_chain,
     generation::{Binding, Location, StorageError},
-    jetstream::{BackupStatus, ConnectOptions, JetStreamJournal},
+    jetstream::{BackupStatus, JetStreamJournal},
     permissions::OPERATOR,
 };
 use tokio::time::{Instant, sleep, timeout};
@@ -81,23 +81,26 @@ pub async fn check(setup: &Setup, broker: &Broker) -> Result<Vec<Finding>, Failu
     Ok(findings)
 }
 
-/// Reports the lag in a few words, without verifying any file or waiting for the backup to catch up.
-pub async fn summary(reader: &ConnectOptions) -> Finding {
+/// Reports the lag in a few words, without verifying any file or waiting for the backup to catch up. Returns `None` if
+/// the context has no access to the log.
+pub async fn summary(context: &Context) -> Option<Finding> {
+    context.reader.as_ref()?;
+    let reader = crate::log::reader_options(context).ok()?;
     let reading = async {
-        let journal = JetStreamJournal::connect(reader).await?;
+        let journal = JetStreamJournal::connect(&reader).await?;
         let finding = summarize(&journal).await;
         journal.close().await;
         anyhow::Ok(finding?)
     };
     let cause = match timeout(SUMMARY_TIMEOUT, Box::pin(reading)).await {
-        Ok(Ok(finding)) => return finding,
+        Ok(Ok(finding)) => return Some(finding),
         Ok(Err(error)) => format!("{error:#}"),
         Err(_) => "no response".to_owned(),
     };
-    Finding::warning(
+    Some(Finding::warning(
         format!("cannot be checked ({cause})"),
         "see `controlplane backup --status`",
-    )
+    ))
 }
 
 async fn summarize(journal: &JetStreamJournal) -> Result<Finding, StorageError> {
