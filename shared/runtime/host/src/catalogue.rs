@@ -3,10 +3,16 @@
 
 use std::sync::{Arc, OnceLock};
 
-use contracts::{position::StreamId, subject::AggregateId};
+use contracts::{
+    position::StreamId,
+    subject::{AggregateId, Subject},
+};
 use domain::catalogue::Catalogue;
 use journal::format_error_chain;
-use journal::{Journal, Unavailable};
+use journal::{
+    Journal, Unavailable,
+    stored::{Entry, Unreadable},
+};
 use tokio::{
     sync::{Mutex, watch},
     time::Instant,
@@ -217,6 +223,18 @@ pub async fn fold_to(
     }
 }
 
+/// Returns the aggregate of an event whose payload was erased or lost. A power failure can lose a schedule's object and keep
+/// its event, which must stop only that schedule. The projector raises the incident.
+fn without_content(entry: &Entry) -> Option<AggregateId> {
+    if !matches!(
+        entry.recorded,
+        Err(Unreadable::Erased(_) | Unreadable::Payload { .. })
+    ) {
+        return None;
+    }
+    Some(entry.raw.subject.parse::<Subject>().ok()?.aggregate)
+}
+
 /// Like [`fold_to`]. If an event violates an invariant, returns its aggregate and leaves `catalogue` just before it.
 async fn fold_before_violation(
     journal: &dyn Journal,
@@ -240,8 +258,8 @@ async fn fold_before_violation(
             if sequence > end {
                 return Ok(found);
             }
-            if let Some(stub) = entry.stub()
-                && catalogue.apply_stub(sequence, &stub.subject.aggregate)
+            if let Some(aggregate) = without_content(&entry)
+                && catalogue.apply_stub(sequence, &aggregate)
             {
                 continue;
             }

@@ -1,5 +1,7 @@
 //! Erasure of schedules, whose events are in the catalog.
 
+use std::fs;
+
 use super::{
     AT_ONCE, DELETES_SOON, SUBJECT, contains, erase, online::assert_unreadable, request, save,
     stop_when_idle, until_completed, up_with_small_windows,
@@ -100,4 +102,30 @@ async fn a_republished_schedule_is_hidden_online_and_deleted_offline() {
     assert_contains(&world.file("erasures.jsonl"), "leap");
     world.run_hello();
     world.replays_without_differences();
+}
+
+#[tokio::test]
+async fn a_lost_payload_stops_only_its_schedule() {
+    let mut world = World::up().await;
+    create(&world, "leap", "Note").exits(0);
+    world.stop().await;
+    let accounts = fs::read_dir(world.path("broker/data/jetstream")).unwrap();
+    let mut folders: Vec<_> = accounts
+        .map(|it| {
+            it.unwrap()
+                .path()
+                .join("streams/CONTROL_PLANE_OBJECTS/msgs")
+        })
+        .collect();
+    folders.push(world.path("storage/generations/1/objects"));
+    for folder in folders.iter().filter(|it| it.exists()) {
+        fs::remove_dir_all(folder).unwrap();
+    }
+    world.again().await;
+    world.run_hello();
+    create(&world, "other", "Note").exits(0);
+    world
+        .type_in(&["replay", "--all"])
+        .exits(1)
+        .stdout_has("no object found");
 }
