@@ -51,16 +51,22 @@ class Drill:
         fleet.write_context()
         skills.install(fleet)
         self.target = self.submit(SECRET)
+        fleet.controlplane("--as", "operator", "schedule", "create", "leap", SECRET, "--cron", "0 0 29 2 *")
+        fleet.controlplane("--as", "operator", "schedule", "disable", "leap")
         expect(not fleet.uncompleted({self.target}, 120), "the execution did not complete")
         places = {"brokers/n1", "brokers/n2", "brokers/n3", "storage/generations"}
         fleet.until(lambda: places <= {"/".join(it.parts[:2]) for it in self.copies()}, "every copy of the data")
 
     def hide(self) -> None:
         self.fleet.processes["n3"].down()
-        request = ("--as", "admin", "erasure", "request", "drill", self.target, "--reason", "Drill", "--yes")
+        targets = (self.target, "schedule:leap")
+        request = ("--as", "admin", "erasure", "request", "drill", *targets, "--reason", "Drill", "--yes")
         self.fleet.until(lambda: self.fleet.controlplane(*request, check=False).returncode == 0, "new leaders")
         self.requested_at = time.monotonic()
         self.fleet.until(self.is_unreadable, "the execution to be unreadable", HIDDEN_WITHIN_S)
+        passwords = ("--nats-passwords", str(self.fleet.root / "passwords"))
+        report = self.fleet.controlplane("doctor", *passwords, check=False).stdout
+        expect("server `n3` is not storing data" in report, f"doctor missed the broker: {report}")
 
     def crash(self) -> None:
         self.work_until(lambda: self.elapsed() > OUTAGE_S / 4)

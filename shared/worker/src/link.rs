@@ -1,7 +1,12 @@
 //! A worker's broker connection. It fails over to another address if the broker is unresponsive, and loses no
 //! received calls on shutdown.
 
-use std::{path::PathBuf, sync::Arc, time::Duration};
+use std::{
+    collections::BTreeSet,
+    path::PathBuf,
+    sync::{Arc, PoisonError},
+    time::Duration,
+};
 
 use async_nats::{
     Client, ConnectError, ConnectOptions, Event, Request, ServerError, Subscriber, UnsubscribeError,
@@ -62,6 +67,31 @@ pub struct Tls {
     pub client: Option<(PathBuf, PathBuf)>,
 }
 
+/// The causes that have been logged since the connection was lost. Absent while it is up.
+#[derive(Default)]
+struct Outage(std::sync::Mutex<Option<BTreeSet<String>>>);
+
+impl Outage {
+    fn report(&self, event: &Event) {
+        const CAUSES_MAX: usize = 16;
+        let mut outage = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        match (event, &mut *outage) {
+            (Event::Disconnected, None) => *outage = Some(BTreeSet::new()),
+            (Event::Connected, Some(_)) => {
+                tracing::info!("reconnected to the broker");
+                *outage = None;
+            }
+            (Event::ClientError(_) | Event::ServerError(_), Some(causes)) => {
+                let is_new = causes.len() < CAUSES_MAX && causes.insert(event.to_string());
+                if is_new {
+                    tracing::warn!(reason = %event, "cannot reconnect to the broker, so no calls arrive");
+                }
+            }
+            _ => {}
+        }
+    }
+}
+
 fn report_broker_error(text: &str, denials: &watch::Sender<u64>) {
     if text.contains(QUESTION) {
         denials.send_modify(|count| *count += 1);
@@ -88,6 +118,7 @@ impl Link {
         tls: Tls,
     ) -> Result<Self, ConnectError> {
         let (denial_sender, denials) = watch::channel(0);
+        let outage = Outage::default();
         let addresses: Vec<&str> = url.split(',').map(str::trim).collect();
         let mut options = if password.contains("BEGIN NATS USER JWT") {
             // Restore the final line break, which the parser needs and callers trim.
@@ -109,8 +140,10 @@ impl Link {
             .ping_interval(PING_INTERVAL)
             .connection_timeout(CONNECT_TIMEOUT)
             .event_callback(move |event| {
-                if let Event::ServerError(ServerError::Other(text)) = event {
-                    report_broker_error(&text, &denial_sender);
+                if let Event::ServerError(ServerError::Other(text)) = &event {
+                    report_broker_error(text, &denial_sender);
+                } else {
+                    outage.report(&event);
                 }
                 std::future::ready(())
             })

@@ -38,7 +38,8 @@ pub struct Restore {
 impl Restore {
     /// Parses the equivalent arguments of `restore`. Exits on a usage error.
     pub fn expand<T: clap::Args>(self) -> Result<T, Failure> {
-        let mut arguments = install::restore_arguments(&self.directory, self.backup)?;
+        let is_drill = self.options.iter().any(|it| it == "--drill");
+        let mut arguments = install::restore_arguments(&self.directory, self.backup, is_drill)?;
         arguments.extend(self.options);
         let command =
             T::augment_args(clap::Command::new("controlplane restore")).no_binary_name(true);
@@ -53,7 +54,7 @@ pub fn init(args: &init::Args, screen: Screen) -> Result<(), Failure> {
     screen.print_result(&report, || {
         let mut lines: Vec<_> = report.bundles.iter().map(|it| format!("wrote {}", it.display())).collect();
         lines.push(format!("keep a copy of `{}` away from the hosts and the storage: a restore needs its keys", args.directory.root.display()));
-        lines.push("run `controlplane cluster join BUNDLE` on each host, and then `controlplane cluster install` here".to_owned());
+        lines.push("run `controlplane cluster join BUNDLE` on each host, and then `controlplane cluster install` here, or `cluster restore` if the log is lost".to_owned());
         lines.join("\n")
     });
     Ok(())

@@ -7,7 +7,7 @@ use contracts::ids::WorkspaceId;
 use ops::doctor::{
     access, addresses, backup, broker, certificates, checkpoints, clocks, disk,
     finding::{Finding, State},
-    incidents, notices, permissions, publishers,
+    incidents, notices, permissions, publishers, restore,
     setup::{Args, Setup},
     workers,
 };
@@ -69,6 +69,10 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<ExitCode, Failure> {
             Group {
                 about: "backup",
                 findings: Box::pin(backup::check(&setup, &broker)).await?,
+            },
+            Group {
+                about: "restore",
+                findings: Vec::from_iter(restore::check(&setup).await),
             },
             Group {
                 about: "evidence",

@@ -219,6 +219,11 @@ async fn a_broker_accepts_renewed_files_and_a_backup_is_never_replaced_by_an_emp
         .exits(0)
         .stdout_has_all(&["364 days", "0 s behind"]);
 
+    type_at(at, &doctor.replace("doctor", "backup full")).exits(0);
+    type_at(at, "cluster restore full -- --drill --data drill")
+        .exits(0)
+        .stdout_has("the original is unaffected");
+
     let empty = start_broker(config).await;
     broker.url = empty.url().replace("nats:", "tls:");
     let rejected = Box::pin(create_log(&cluster, &definition, &broker))

@@ -14,7 +14,7 @@
 //! * [`publishers`]: whether installed skills are still trusted; [`trial`]: whether trial mode is on
 //! * [`workers`]: whether a worker is connected for each skill
 //! * [`notices`]: whether notifications reach their destinations
-//! * [`incidents`]: open incidents
+//! * [`incidents`]: open incidents; [`restore`]: an unreviewed restore
 
 pub mod access;
 pub mod addresses;
@@ -32,6 +32,7 @@ pub mod notices;
 pub mod permissions;
 pub mod planners;
 pub mod publishers;
+pub mod restore;
 pub mod setup;
 pub mod trial;
 pub mod workers;

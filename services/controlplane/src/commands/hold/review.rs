@@ -62,7 +62,7 @@ impl Args {
             ));
         }
         screen.line(&format!(
-            "{} will resume: cancel any that must not",
+            "{} will resume unless another hold applies: cancel any that must not",
             count(found.total, "execution")
         ));
         screen.line(if self.go_on {
@@ -85,6 +85,7 @@ impl Args {
                 &api.call(OperationName::ExecutionList, &input).await?,
             );
         }
+        warn_of_unknown_outcomes(api, screen).await?;
         screen.line(
             "first repeat any revocations, holds and rule changes that were made after the backup",
         );
@@ -99,6 +100,21 @@ impl Args {
             "lift it",
         )
     }
+}
+
+/// A call that was in flight can time out before the review, so its execution is no longer unfinished.
+async fn warn_of_unknown_outcomes(api: &Api, screen: Screen) -> Result<(), Failure> {
+    let input = json!({ "mayHaveBeenDone": true, "limit": SHOWN_MAX });
+    let found: execution::ListOutput =
+        calls::with_summaries(api, OperationName::ExecutionList, &input).await?;
+    if found.total > 0 {
+        screen.line(&format!(
+            "\nthe outcome of {} is already unknown: check the tool's records, and run `execution resolve`\n{}\n",
+            count(found.total, "execution"),
+            execution_list::table(screen, &found.items)
+        ));
+    }
+    Ok(())
 }
 
 /// A pending approval suggests that its step cannot have run, but the vote may be lost too.

@@ -58,7 +58,7 @@ pub(super) async fn open_source(args: &Args, screen: Screen) -> Result<Source, F
     if let Some(original) = source.original()
         && original.fence().await.map_err(failure)?.is_some()
     {
-        screen.note("warning", "this backup was restored before: if that copy ran, stop it, and restore from its storage instead");
+        screen.note("warning", "an earlier restore of this backup was started: if its copy ran, stop it, and restore from its storage instead");
     }
     Ok(source)
 }

@@ -92,6 +92,9 @@ struct Peer {
     name: String,
     #[serde(default)]
     offline: bool,
+    /// Becomes false within seconds of a crash, whereas `offline` takes minutes.
+    #[serde(default)]
+    current: bool,
 }
 
 impl Archiver {
@@ -132,7 +135,10 @@ pub(super) async fn query_servers(
             let cluster = data.meta_cluster;
             let size = cluster.as_ref().map_or(1, |cluster| cluster.cluster_size);
             let peers = cluster.and_then(|cluster| cluster.replicas);
-            let offline_peers = peers.into_iter().flatten().filter(|peer| peer.offline);
+            let offline_peers = peers
+                .into_iter()
+                .flatten()
+                .filter(|peer| peer.offline || !peer.current);
             missing.extend(offline_peers.map(|peer| peer.name));
             if servers.len() >= size {
                 return;

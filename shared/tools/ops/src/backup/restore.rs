@@ -106,7 +106,7 @@ impl Restore<'_> {
         })?;
         if let Some(stream) = client.streams().await.map_err(snapshot_error)?.first() {
             return Err(Failure::Unsuccessful(format!(
-                "the broker already has the stream `{stream}`: restore into an empty broker"
+                "the broker already has the stream `{stream}`, so nothing was restored: if an earlier restore succeeded, start the services; otherwise, use an empty broker"
             )));
         }
         client.close().await;

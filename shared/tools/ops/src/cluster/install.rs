@@ -108,21 +108,25 @@ pub async fn await_services(directory: &Directory, definition: &Definition) -> R
     Ok(())
 }
 
-/// Returns the command-line arguments of `restore` for this cluster.
+/// Returns the command-line arguments of `restore` for this cluster. A drill restores into a data directory.
 pub fn restore_arguments(
     directory: &Directory,
     source: Option<String>,
+    is_drill: bool,
 ) -> Result<Vec<String>, Failure> {
     let definition = directory.definition()?;
     let broker = directory.broker(&definition)?;
-    let mut arguments = vec![
-        format!("--nats-url={}", broker.url),
-        format!("--nats-passwords={}", directory.passwords().0.display()),
-    ];
-    arguments.push(format!("--replicas={}", definition.hosts.len()));
-    arguments.extend(broker.tls.cli_args());
+    let mut arguments = Vec::new();
+    if !is_drill {
+        arguments = vec![
+            format!("--nats-url={}", broker.url),
+            format!("--nats-passwords={}", directory.passwords().0.display()),
+            format!("--replicas={}", definition.hosts.len()),
+        ];
+        arguments.extend(broker.tls.cli_args());
+    }
     if let Some(settings) = directory.storage(&definition) {
-        if source.is_some() {
+        if source.is_some() && !is_drill {
             arguments.push(format!("--storage={}", settings.location));
         }
         arguments.extend(
