@@ -18,6 +18,9 @@ use serde_json::{Value, json};
 
 use crate::{FILE_NAME, loaded::Project, plan::Plan, workspace::Workspace};
 
+/// The HTTP status for something that was erased.
+const ERASED: u16 = 410;
+
 /// What applying needs from its caller.
 pub trait Host {
     /// Sets a manifest's publisher, and signs it.
@@ -308,10 +311,12 @@ impl<H: Host> Applier<'_, H> {
                 continue;
             }
             // The server leaves an identical schedule unchanged.
-            let _: Value = self
-                .scheduler
-                .call(OperationName::ScheduleCreate, input)
-                .await?;
+            match self.scheduler.call::<Value>(OperationName::ScheduleCreate, input).await {
+                Err(failure) if failure.status() == Some(ERASED) => self.host.warn(&format!(
+                    "the schedule `{id}` was erased, and does not run: remove its entry, or rename it"
+                )),
+                created => drop(created?),
+            }
         }
         Ok(())
     }
@@ -332,7 +337,7 @@ fn explain_second_person(failure: Failure) -> Failure {
 
 fn ignore_missing(result: Result<(), Failure>) -> Result<(), Failure> {
     match result {
-        Err(failure) if failure.status() == Some(404) => Ok(()),
+        Err(failure) if matches!(failure.status(), Some(404 | ERASED)) => Ok(()),
         result => result,
     }
 }

@@ -1,5 +1,7 @@
 //! A project file on a running control plane. `project_story.py` checks it with real MCP servers.
 
+#[path = "projects/recovery.rs"]
+mod recovery;
 #[path = "projects/suggest.rs"]
 mod suggest;
 

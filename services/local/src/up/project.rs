@@ -3,7 +3,7 @@
 //! * [`pinning`]: lists the tools of new servers; [`sign_in`]: signs in to those that require it
 //! * [`prepared`]: everything that an edit needs, checked before anything changes
 //! * `confirmation`: asks a person before an edit loosens anything; `answer`: reads their answer in the terminal
-//! * [`host`]: the local key and tokens
+//! * [`host`]: the local key and tokens; `relocation`: a project that has moved in a restore
 //! * `watch`: detects edits; [`status`]: the outcome of the last one
 
 mod answer;
@@ -11,6 +11,7 @@ mod confirmation;
 pub mod host;
 pub mod pinning;
 pub mod prepared;
+pub(super) mod relocation;
 pub mod sign_in;
 pub mod status;
 mod watch;
@@ -272,7 +273,10 @@ impl<'a> Reloader<'a> {
             workspace = self.workspace().await?;
         }
         let mut prepared = self.prepare(&project, &workspace)?;
-        if prepared.plan.needs_confirmation() && consent != Consent::Given {
+        if prepared.plan.needs_confirmation()
+            && consent != Consent::Given
+            && !relocation::explains_changes(self.directory, &project, &workspace)?
+        {
             self.confirm(&prepared.plan.changes, consent).await?;
             is_listed = true;
             workspace = self.workspace().await?;
@@ -286,6 +290,7 @@ impl<'a> Reloader<'a> {
             self.list(&prepared.plan.changes);
         }
         self.apply(&project, &workspace, &prepared).await?;
+        relocation::finish(self.directory)?;
         // A lock file that another program has just replaced is not overwritten.
         if !self.watch.has_changed() && project.write_lock()? {
             self.watch.mark_lock_seen();

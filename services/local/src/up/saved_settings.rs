@@ -31,6 +31,7 @@ use super::{
     bridges,
     directory::{CONNECTIONS, Directory, PROJECT, Settings, make_private},
     drafter,
+    project::relocation,
     setup::{check_destinations, check_slack_file},
     store_key::KeyRecord,
 };
@@ -164,6 +165,7 @@ impl Restoration<'_> {
         let Some(file) = &self.saved.project else {
             return Ok(());
         };
+        relocation::expect(self.directory, file)?;
         if self.recover(file)?.is_none() {
             self.notes.push(format!(
                 "the project file `{}` is missing: put it back",

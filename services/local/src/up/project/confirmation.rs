@@ -111,6 +111,9 @@ impl Confirmations {
         let mut is_asked = false;
         while !is_asked && let Some(event) = feed.next().await? {
             is_asked = event.event_name() == Some(EventName::StepBlocked);
+            if event.event_name() == Some(EventName::ExecutionHeld) {
+                self.screen.note(TOPIC, "a hold delays the confirmation of this edit: to apply it first, restart with `up --yes`");
+            }
         }
         if !is_asked {
             let cause = self.failure_message(request, feed.position()).await?;
