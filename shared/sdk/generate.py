@@ -76,7 +76,7 @@ class Language(NamedTuple):
         # One `Literal` for all strings is more readable than one per string.
         texts = [value for part in parts for value in part.get("enum", [part["const"]] if "const" in part else [])]
         others = [self.type(part) for part in parts if "enum" not in part and "const" not in part]
-        return " | ".join(([self.literal(texts)] if texts else []) + others)
+        return " | ".join(dict.fromkeys(([self.literal(texts)] if texts else []) + others))
 
     def of(self, kind: str, schema: Schema) -> str:
         if kind == "array":

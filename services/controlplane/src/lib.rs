@@ -6,7 +6,7 @@
 //! * [`bundle_files`], [`manifests`], [`offline_files`]: the files that several commands read or write
 //! * [`base_version`]: the version that exported files are based on
 //! * `help`: the list of commands; `prefixes`: shortened execution IDs
-//! * [`output`]: output that several commands share
+//! * [`output`]: output that several commands share; `subject_search`: the data about a person
 
 pub mod access;
 pub mod arguments;
@@ -18,3 +18,4 @@ pub mod manifests;
 pub mod offline_files;
 pub mod output;
 mod prefixes;
+mod subject_search;

@@ -10,6 +10,9 @@ use serde_json::json;
 /// A valid ID that replaces a prefix until the control plane is known.
 pub const PLACEHOLDER: &str = "00000000-0000-0000-0000-000000000000";
 
+/// What an erasure's target can have before the ID.
+const TARGET_KIND: &str = "execution:";
+
 const CHARS_MIN: usize = 4;
 
 /// The most executions that are compared with a prefix: one page.
@@ -29,14 +32,15 @@ impl Prefix {
     /// Returns the prefix that caused a parsing error, if one did.
     pub fn of(error: &clap::Error, arguments: &[OsString]) -> Option<Self> {
         let argument = error.get(ContextKind::InvalidArg)?.to_string();
-        let text = error.get(ContextKind::InvalidValue)?.to_string();
+        let value = error.get(ContextKind::InvalidValue)?.to_string();
+        let text = value.strip_prefix(TARGET_KIND).unwrap_or(&value);
         let is_prefix = error.kind() == ErrorKind::ValueValidation
-            && argument.to_lowercase().contains("execution")
+            && (argument.to_lowercase().contains("execution") || argument.contains("TARGET"))
             && (CHARS_MIN..PLACEHOLDER.len()).contains(&text.len())
             && text.chars().all(|it| it.is_ascii_hexdigit() || it == '-');
         let mut candidates = arguments.iter().enumerate().skip(1);
         let found = candidates.find_map(|(index, it)| {
-            let option = it.to_str()?.strip_suffix(&text)?;
+            let option = it.to_str()?.strip_suffix(&value)?;
             (option.is_empty() || option.ends_with('=')).then(|| (index, option.to_owned()))
         });
         let (index, option) = found?;
@@ -69,7 +73,9 @@ impl Prefix {
                 format!("`{text}` is too short to identify an execution: type more of its ID")
             }
             [only] => return Ok(*only),
-            [] => format!("no execution ID starts with `{text}`: see `controlplane log`"),
+            [] => format!(
+                "no execution ID starts with `{text}`: see `controlplane log`, or `report erasures` for erased ones"
+            ),
             several => {
                 let ids: Vec<_> = several.iter().map(ToString::to_string).collect();
                 format!(

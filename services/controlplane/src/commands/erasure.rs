@@ -14,6 +14,7 @@ use contracts::{
     },
     registry::OperationName,
 };
+use erasure::receipt::Receipt;
 use terminal::{screen::sanitize_text, session::GlobalArgs};
 
 use crate::{arguments::parse_reason, output::describe_deletion};
@@ -34,7 +35,7 @@ pub enum Command {
     Show {
         /// Name of the request
         name: ErasureName,
-        /// Save the signed receipt of a completed request
+        /// Save the signed receipt for what has been deleted
         #[arg(long, value_name = "FILE")]
         receipt: Option<PathBuf>,
     },
@@ -84,15 +85,8 @@ pub async fn run(command: Command, global: &GlobalArgs) -> Result<(), Failure> {
 
 fn save_receipt(output: &ListOutput, file: &Path) -> Result<(), Failure> {
     let Some(receipt) = &output.receipt else {
-        let is_completed = output
-            .items
-            .iter()
-            .all(|it| it.status == ErasureStatus::Completed);
-        let cause = if is_completed {
-            "the projector has no checkpoint key to sign it with"
-        } else {
-            "the request is not completed"
-        };
+        let obstacle = output.items.first().and_then(Receipt::obstacle);
+        let cause = obstacle.unwrap_or("the projector has no checkpoint key to sign it with");
         return Err(Failure::Unsuccessful(format!(
             "there is no receipt: {cause}"
         )));

@@ -2,19 +2,21 @@
 
 use client::{api::Api, failure::Failure};
 use contracts::{
+    erasure::Target,
     ids::{ExecutionId, LegalHoldName, TaskId},
     operations::{
         erasure::{ListInput, ListOutput},
         retention::{GetInput, HoldInput, ReleaseInput, RetentionOutput, SetInput},
     },
     registry::OperationName,
-    retention::describe_period,
+    retention::{HELD_PER_REQUEST_MAX, describe_period},
 };
 use terminal::{screen::sanitize_text, session::GlobalArgs};
 
 use crate::{
     arguments::{parse_duration_ms, parse_reason},
     output::describe_deletion,
+    subject_search,
 };
 
 const DAY_MS: u64 = 24 * 60 * 60 * 1000;
@@ -44,8 +46,11 @@ pub enum Command {
         /// Task to keep, with all of its executions; can be repeated
         #[arg(long, value_name = "ID")]
         task: Vec<TaskId>,
+        /// Keep the executions and tasks that now contain this value; can be repeated
+        #[arg(long, value_name = "VALUE", conflicts_with_all = ["execution", "task"])]
+        containing: Vec<String>,
         /// Keep everything in the workspace
-        #[arg(long, required_unless_present_any = ["execution", "task"], conflicts_with_all = ["execution", "task"])]
+        #[arg(long, required_unless_present_any = ["execution", "task", "containing"], conflicts_with_all = ["execution", "task", "containing"])]
         all: bool,
         #[command(flatten)]
         reason: Reason,
@@ -104,6 +109,12 @@ pub async fn run(command: Command, global: &GlobalArgs) -> Result<(), Failure> {
         }
         Command::Hold {
             name,
+            containing,
+            reason,
+            ..
+        } if !containing.is_empty() => hold_matches(api, name, containing, reason).await?,
+        Command::Hold {
+            name,
             execution,
             task,
             reason,
@@ -133,6 +144,52 @@ pub async fn run(command: Command, global: &GlobalArgs) -> Result<(), Failure> {
         .screen
         .print_result(&output, || render(api, &output, delay.as_deref()));
     Ok(())
+}
+
+async fn hold_matches(
+    api: &Api,
+    name: LegalHoldName,
+    values: Vec<String>,
+    reason: Reason,
+) -> Result<RetentionOutput, Failure> {
+    let mut executions = Vec::new();
+    let mut tasks = Vec::new();
+    for found in subject_search::containing(api, values).await? {
+        match found.id.parse() {
+            _ if !found.is_target || found.is_partial == Some(true) => {}
+            Ok(Target::Execution(id)) => executions.push(id),
+            Ok(Target::Task(id)) => tasks.push(id),
+            Ok(Target::Message(_) | Target::Schedule(_)) | Err(_) => {
+                eprintln!(
+                    "warning: only `--all` can hold the match {}",
+                    sanitize_text(&found.id)
+                );
+            }
+        }
+    }
+    let executions = executions
+        .chunks(HELD_PER_REQUEST_MAX)
+        .map(|it| (Some(it.to_vec()), None));
+    let tasks = tasks
+        .chunks(HELD_PER_REQUEST_MAX)
+        .map(|it| (None, Some(it.to_vec())));
+    let mut output = None;
+    for (execution_ids, task_ids) in executions.chain(tasks) {
+        let input = HoldInput {
+            name: name.clone(),
+            execution_ids,
+            task_ids,
+            reason: reason.text.clone(),
+        };
+        output = Some(api.call(OperationName::RetentionHold, &input).await?);
+    }
+    let output = output.ok_or_else(|| {
+        Failure::Unsuccessful(
+            "no execution or task contains these values, so nothing is held".to_owned(),
+        )
+    })?;
+    eprintln!("the hold does not store the values: repeat this command to cover later data");
+    Ok(output)
 }
 
 /// Ignores a failed query, because the command itself has succeeded.

@@ -56,6 +56,10 @@ pub fn request<'a>(name: &'a str, selection: &[&'a str]) -> Vec<&'a str> {
 
 /// Waits until the bytes of all the request's targets are deleted.
 pub async fn until_completed(world: &World, name: &str) {
+    until_deleted(world, name, |it| it["status"] == "completed").await;
+}
+
+async fn until_deleted(world: &World, name: &str, is_done: impl Fn(&Value) -> bool) {
     /// A deletion has several stages, and can have to wait for another one.
     const WITHIN: Duration = Duration::from_mins(4);
     let deletions = || {
@@ -70,7 +74,7 @@ pub async fn until_completed(world: &World, name: &str) {
         let mut ticks = interval(Duration::from_millis(100));
         loop {
             let seen = deletions();
-            if world.ask(&["erasure", "show", name])["items"][0]["status"] == "completed" {
+            if is_done(&world.ask(&["erasure", "show", name])["items"][0]) {
                 return;
             }
             while deletions() == seen {

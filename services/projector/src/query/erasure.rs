@@ -13,8 +13,8 @@ use contracts::{
     operations::{
         access::{Access, AccessKind},
         erasure::{
-            ErasureCandidate, ErasureRequest, ErasureStatus, ListInput, ListOutput, PreviewInput,
-            PreviewOutput, TARGETS_MAX,
+            ErasureCandidate, ErasureRequest, ListInput, ListOutput, PreviewInput, PreviewOutput,
+            TARGETS_MAX,
         },
     },
     position::{Position, Positions},
@@ -266,7 +266,7 @@ impl<'a> Inspector<'a> {
         let Some(signer) = &self.api.signer else {
             return Ok(None);
         };
-        if request.status != ErasureStatus::Completed {
+        if Receipt::obstacle(request).is_some() {
             return Ok(None);
         }
         let history = self.history().await?;

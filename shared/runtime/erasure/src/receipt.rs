@@ -1,4 +1,4 @@
-//! The receipt of a completed erasure request: a signed note, like a tombstone.
+//! The receipt of an erasure request: a signed note, like a tombstone.
 //!
 //! It is derived from the log on demand. It omits the request's reason, so that it can be passed on.
 
@@ -9,7 +9,7 @@ use contracts::{
     erasure::Target,
     event::Event,
     ids::{ErasureName, PrincipalId, WorkspaceId},
-    operations::erasure::{ErasureRequest, ErasureStatus},
+    operations::erasure::ErasureRequest,
     record::RecordedEvent,
     time::Timestamp,
 };
@@ -31,6 +31,9 @@ pub struct Receipt {
     /// When the last bytes were deleted.
     pub completed_at: Timestamp,
     pub targets: BTreeSet<Target>,
+    /// The requested targets that are pending, or were withdrawn.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub not_erased: BTreeSet<Target>,
     /// The hashes of the `policy.erasure.recorded` events that fulfilled the request.
     pub records: Vec<Digest>,
 }
@@ -44,23 +47,37 @@ pub enum ReceiptError {
 }
 
 impl Receipt {
-    /// Returns `None` unless the request is completed. `history` has the events of the workspace's erasures.
+    /// Returns why the request has no receipt yet. A legal hold can keep one target for years, so that is no reason.
+    pub fn obstacle(request: &ErasureRequest) -> Option<&'static str> {
+        if request.erased == 0 {
+            return Some("nothing has been erased");
+        }
+        request
+            .delete_by
+            .map(|_| "the deletion of the bytes is not completed")
+    }
+
+    /// Returns `None` if there is an [`Self::obstacle`]. `history` has the events of the workspace's erasures.
     pub fn of<'a>(
         request: &ErasureRequest,
         history: impl IntoIterator<Item = &'a RecordedEvent>,
     ) -> Option<Self> {
-        if request.status != ErasureStatus::Completed {
+        if Self::obstacle(request).is_some() {
             return None;
         }
         let mut pending = BTreeSet::<Target>::new();
         let mut targets = BTreeSet::new();
         let mut records = Vec::new();
         let mut last = None;
+        let mut not_erased = BTreeSet::<Target>::new();
+        let mut deleting = BTreeSet::new();
+        let mut completed_at = None;
         for recorded in history {
             if let Event::ErasureRequested(event) = &recorded.event
                 && event.name == request.name
             {
                 pending.extend(&event.targets);
+                not_erased.extend(&event.targets);
             } else if let Event::ErasureCancelled(event) = &recorded.event
                 && event.name == request.name
             {
@@ -71,8 +88,18 @@ impl Receipt {
                 targets.extend(pending.extract_if(.., |it| event.fulfilled.contains(it)));
                 records.push(recorded.hash);
                 last = Some((recorded.subject.aggregate.workspace(), event.erased_at));
+                match event.delete_by {
+                    Some(_) => deleting.extend([recorded.version()]),
+                    None => completed_at = Some(event.erased_at),
+                }
+            } else if let Event::ErasureCompleted(event) = &recorded.event
+                && !deleting.is_disjoint(&event.records)
+            {
+                deleting.retain(|it| !event.records.contains(it));
+                completed_at = Some(event.completed_at);
             }
         }
+        not_erased.retain(|it| !targets.contains(it));
         let (workspace, erased_at) = last?;
         Some(Self {
             workspace: workspace.clone(),
@@ -80,8 +107,10 @@ impl Receipt {
             requested_by: request.requested_by.clone(),
             requested_at: request.requested_at,
             erased_at,
-            completed_at: request.updated_at,
+            // The history can be newer than the request.
+            completed_at: completed_at.filter(|_| deleting.is_empty())?,
             targets,
+            not_erased,
             records,
         })
     }

@@ -1087,7 +1087,7 @@ export interface ErasureListOutput {
     obstacles?: ErasureCandidate[];
     /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
     position?: string;
-    /** The signed receipt of the request `name`, once it is completed. */
+    /** The signed receipt of the request `name`, once the bytes of its erased targets are deleted. */
     receipt?: string;
 }
 /**

@@ -1180,7 +1180,7 @@ export interface ErasureRequest {
   erased: number;
   name: string;
   /** The targets that are still readable. */
-  pending: (string | string)[];
+  pending: string[];
   reason: string;
   requestedAt: string;
   /** The principal that first made the request. */
@@ -1228,7 +1228,7 @@ export interface ErasureListOutput {
   obstacles?: ErasureCandidate[];
   /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
   position?: string;
-  /** The signed receipt of the request `name`, once it is completed. */
+  /** The signed receipt of the request `name`, once the bytes of its erased targets are deleted. */
   receipt?: string;
 }
 
@@ -1245,7 +1245,7 @@ export interface ErasurePreviewInput {
   cursor?: string;
   /** Whether to ignore unknown outcomes and open incidents. */
   includeUnresolved?: boolean;
-  targets?: (string | string)[];
+  targets?: string[];
 }
 
 export interface ErasurePreviewOutput {
@@ -1268,7 +1268,7 @@ export interface ErasureRequestInput {
   name: string;
   /** Kept permanently, like the name, so it must not identify the data subject. */
   reason: string;
-  targets: (string | string)[];
+  targets: string[];
 }
 
 export interface ErasureRequestOutput {

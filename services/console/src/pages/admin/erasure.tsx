@@ -64,16 +64,14 @@ export function Erasure() {
               tone={TONES[request.status]}
               title={request.name}
               controls={
-                request.status === 'completed' ? (
-                  <ReceiptButton name={request.name} />
-                ) : (
-                  mayRequest &&
-                  request.pending.length > 0 && (
+                <>
+                  {request.erased > 0 && !request.deleteBy && <ReceiptButton name={request.name} />}
+                  {mayRequest && request.pending.length > 0 && (
                     <button type="button" onClick={() => setCancelling(request.name)}>
                       Cancel request…
                     </button>
-                  )
-                )
+                  )}
+                </>
               }
             >
               <p class="facts">

@@ -1,14 +1,12 @@
 //! `erasure search` and `erasure request`
 
-use std::collections::BTreeMap;
-
 use client::{api::Api, failure::Failure};
 use contracts::{
     erasure::Target,
     ids::ErasureName,
     operations::erasure::{
-        ErasureCandidate, ListInput, ListOutput, PreviewInput, PreviewOutput, RequestInput,
-        RequestOutput, TARGETS_MAX,
+        ErasureCandidate, ListInput, ListOutput, PreviewInput, RequestInput, RequestOutput,
+        TARGETS_MAX,
     },
     registry::OperationName,
 };
@@ -21,7 +19,10 @@ use terminal::{
 };
 
 use super::describe;
-use crate::arguments::parse_reason;
+use crate::{
+    arguments::parse_reason,
+    subject_search::{Candidates, containing, preview},
+};
 
 #[derive(Debug, clap::Args)]
 #[expect(clippy::struct_excessive_bools, reason = "independent flags")]
@@ -54,9 +55,6 @@ pub struct Args {
     yes: bool,
 }
 
-/// Candidates by ID.
-type Candidates = BTreeMap<String, ErasureCandidate>;
-
 fn parse_target(text: &str) -> Result<Target, String> {
     text.parse()
         .map(Target::Execution)
@@ -65,13 +63,7 @@ fn parse_target(text: &str) -> Result<Target, String> {
 }
 
 pub async fn search(session: &Session, values: Vec<String>) -> Result<(), Failure> {
-    let input = PreviewInput {
-        containing: Some(values),
-        targets: None,
-        include_unresolved: None,
-        cursor: None,
-    };
-    let items: Vec<_> = preview(&session.api, input).await?.into_values().collect();
+    let items = containing(&session.api, values).await?;
     session.screen.print_result(&json!({ "items": items }), || {
         let lines = items.iter().map(|it| {
             render(
@@ -255,35 +247,6 @@ impl Args {
                 && !except.contains(&it.id)
                 && (self.include_partial || it.is_partial != Some(true))
         }))
-    }
-}
-
-/// Reads all pages, and keeps the best match of each candidate.
-async fn preview(api: &Api, mut input: PreviewInput) -> Result<Candidates, Failure> {
-    let mut candidates = Candidates::new();
-    let mut unmatched: Vec<u32> = (0..)
-        .take(input.containing.as_ref().map_or(0, Vec::len))
-        .collect();
-    loop {
-        let page: PreviewOutput = api.call(OperationName::ErasurePreview, &input).await?;
-        unmatched.retain(|index| !page.matched_values.iter().flatten().any(|it| it == index));
-        for item in page.items {
-            if candidates
-                .get(&item.id)
-                .is_none_or(|it| it.is_partial == Some(true))
-            {
-                candidates.insert(item.id.clone(), item);
-            }
-        }
-        input.cursor = page.next_cursor;
-        if input.cursor.is_none() {
-            if !candidates.is_empty() {
-                for index in &unmatched {
-                    eprintln!("warning: search value {} has no matches", index + 1);
-                }
-            }
-            return Ok(candidates);
-        }
     }
 }
 

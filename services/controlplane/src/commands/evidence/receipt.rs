@@ -28,6 +28,10 @@ fn render(receipt: &Receipt) -> String {
         format!("{}:", count(receipt.targets.len() as u64, "target")),
     ];
     lines.extend(receipt.targets.iter().map(|it| format!("  {it}")));
+    if !receipt.not_erased.is_empty() {
+        lines.push("requested, but NOT erased:".to_owned());
+        lines.extend(receipt.not_erased.iter().map(|it| format!("  {it}")));
+    }
     lines.push("the receipt is the signer's statement, and does not cover full backups, exports or other copies".to_owned());
     lines.join("\n")
 }

@@ -3,10 +3,11 @@
 use std::path::Path;
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
+use serde_json::json;
 
 use super::{
-    DELETES_SOON, ONLY_HIDES, SUBJECT, assert_erased, contains, echo, erase_command, request,
-    run_due, until_completed, up_with_small_windows,
+    AT_ONCE, DELETES_SOON, ONLY_HIDES, SUBJECT, assert_erased, contains, draft, echo,
+    erase_command, request, run_due, until_completed, until_deleted, up_with_small_windows,
 };
 use crate::{
     backups::{backup, restore},
@@ -173,5 +174,57 @@ async fn a_restore_suspends_erasure_except_for_repetitions() {
     world
         .type_in(&["doctor"])
         .stdout_has("has suspended erasure");
+    world.replays_without_differences();
+}
+
+#[tokio::test]
+async fn a_receipt_names_what_a_legal_hold_has_kept() {
+    let world = up_with_small_windows(&AT_ONCE, &[DELETES_SOON]).await;
+    let held = echo(&world, &format!("{SUBJECT} and C-1042"));
+    // These two have the value only in a correction, and in a compensation that never ran.
+    let corrected = world.submit_blocked("Note", &draft("Hello")).await;
+    let inputs = json!({ "message": SUBJECT }).to_string();
+    world.ask(&[
+        "execution",
+        "correct",
+        &corrected,
+        "say",
+        "--inputs",
+        &inputs,
+        "--reason",
+        "Typo",
+    ]);
+    world.ask(&["execution", "cancel", &corrected]);
+    world.watch(&corrected).exits(1);
+    let undo = json!({ "uses": "core.echo/echo", "with": { "message": SUBJECT } });
+    let plan = json!({ "steps": [{ "id": "a", "uses": "core.echo/echo", "compensate": undo }] });
+    let compensable = world.submit(&["Note", "--draft", &plan.to_string()]);
+    world.watch(&compensable).exits(0);
+
+    let preserve = |value| world.type_in(&["retention", "hold", "case-1", "--containing", value]);
+    preserve("C-9999").exits(1).stderr_has("nothing is held");
+    preserve("C-1042").exits(0).stdout_has(&held);
+    let short = format!("execution:{}", held.split_at(13).0);
+    world
+        .type_in(&request("privacy-1", &[&short, "--dry-run"]))
+        .exits(0)
+        .stdout_has("`case-1`");
+    world.ask(&request("privacy-1", &["--containing", SUBJECT]));
+    until_deleted(&world, "privacy-1", |it| {
+        it["erased"] == 2 && it["deleteBy"].is_null()
+    })
+    .await;
+    let receipt = || {
+        let file = world.scratch("receipt");
+        world.ask(&["erasure", "show", "privacy-1", "--receipt", &file]);
+        world.ask(&["evidence", "verify", &file])
+    };
+    let while_pending = receipt();
+    assert_eq!(
+        while_pending["notErased"],
+        json!([format!("execution:{held}")])
+    );
+    world.ask(&["erasure", "cancel", "privacy-1"]);
+    assert_eq!(receipt(), while_pending);
     world.replays_without_differences();
 }

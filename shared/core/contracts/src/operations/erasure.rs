@@ -112,7 +112,7 @@ message! {
         items: Vec<ErasureRequest>,
     }, optional {
         obstacles: Vec<ErasureCandidate>,
-        /// The signed receipt of the request `name`, once it is completed.
+        /// The signed receipt of the request `name`, once the bytes of its erased targets are deleted.
         receipt: String,
         /// Why nothing can be erased now, or why erased bytes cannot be deleted.
         delay: String,

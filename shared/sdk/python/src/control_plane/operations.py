@@ -1202,7 +1202,7 @@ class ErasureRequest(TypedDict):
     erased: int
     name: str
     # The targets that are still readable.
-    pending: list[str | str]
+    pending: list[str]
     reason: str
     requestedAt: str
     # The principal that first made the request.
@@ -1249,7 +1249,7 @@ class ErasureListOutput(TypedDict):
     obstacles: NotRequired[list[ErasureCandidate]]
     # An opaque log position. Pass it back unchanged; do not parse or compare it.
     position: NotRequired[str]
-    # The signed receipt of the request `name`, once it is completed.
+    # The signed receipt of the request `name`, once the bytes of its erased targets are deleted.
     receipt: NotRequired[str]
 
 
@@ -1263,7 +1263,7 @@ class ErasurePreviewInput(TypedDict):
     cursor: NotRequired[str]
     # Whether to ignore unknown outcomes and open incidents.
     includeUnresolved: NotRequired[bool]
-    targets: NotRequired[list[str | str]]
+    targets: NotRequired[list[str]]
 
 
 class ErasurePreviewOutput(TypedDict):
@@ -1286,7 +1286,7 @@ class ErasureRequestInput(TypedDict):
     name: str
     # Kept permanently, like the name, so it must not identify the data subject.
     reason: str
-    targets: list[str | str]
+    targets: list[str]
 
 
 class ErasureRequestOutput(TypedDict):

@@ -1,0 +1,51 @@
+//! Finds a data subject's data, for an erasure or a legal hold.
+
+use std::collections::BTreeMap;
+
+use client::{api::Api, failure::Failure};
+use contracts::{
+    operations::erasure::{ErasureCandidate, PreviewInput, PreviewOutput},
+    registry::OperationName,
+};
+
+/// Candidates by ID.
+pub type Candidates = BTreeMap<String, ErasureCandidate>;
+
+pub async fn containing(api: &Api, values: Vec<String>) -> Result<Vec<ErasureCandidate>, Failure> {
+    let input = PreviewInput {
+        containing: Some(values),
+        targets: None,
+        include_unresolved: None,
+        cursor: None,
+    };
+    Ok(preview(api, input).await?.into_values().collect())
+}
+
+/// Reads all pages, and keeps the best match of each candidate.
+pub async fn preview(api: &Api, mut input: PreviewInput) -> Result<Candidates, Failure> {
+    let mut candidates = Candidates::new();
+    let mut unmatched: Vec<u32> = (0..)
+        .take(input.containing.as_ref().map_or(0, Vec::len))
+        .collect();
+    loop {
+        let page: PreviewOutput = api.call(OperationName::ErasurePreview, &input).await?;
+        unmatched.retain(|index| !page.matched_values.iter().flatten().any(|it| it == index));
+        for item in page.items {
+            if candidates
+                .get(&item.id)
+                .is_none_or(|it| it.is_partial == Some(true))
+            {
+                candidates.insert(item.id.clone(), item);
+            }
+        }
+        input.cursor = page.next_cursor;
+        if input.cursor.is_none() {
+            if !candidates.is_empty() {
+                for index in &unmatched {
+                    eprintln!("warning: search value {} has no matches", index + 1);
+                }
+            }
+            return Ok(candidates);
+        }
+    }
+}
