@@ -15,7 +15,10 @@ use contracts::{
     registry::OperationName,
 };
 use erasure::receipt::Receipt;
-use terminal::{screen::sanitize_text, session::GlobalArgs};
+use terminal::{
+    screen::{sanitize_text, shell_quote},
+    session::GlobalArgs,
+};
 
 use crate::{arguments::parse_reason, output::describe_deletion};
 
@@ -26,6 +29,9 @@ pub enum Command {
         /// A value that identifies the data subject, such as an email address
         #[arg(required = true, value_name = "VALUE")]
         values: Vec<String>,
+        /// Has no effect, so that the values can be written as for `request`
+        #[arg(long, hide = true, action = clap::ArgAction::Count)]
+        containing: u8,
     },
     /// Request an erasure, or extend the request with this name
     Request(request::Args),
@@ -52,7 +58,7 @@ pub enum Command {
 pub async fn run(command: Command, global: &GlobalArgs) -> Result<(), Failure> {
     let session = global.session("admin")?;
     let (name, receipt) = match command {
-        Command::Search { values } => return request::search(&session, values).await,
+        Command::Search { values, .. } => return request::search(&session, values).await,
         Command::Request(args) => return request::run(&session, args).await,
         Command::Cancel { name, reason } => {
             let output: RequestOutput = session
@@ -74,7 +80,12 @@ pub async fn run(command: Command, global: &GlobalArgs) -> Result<(), Failure> {
     session.screen.print_result(&output, || render(&output));
     if let Some(file) = receipt {
         save_receipt(&output, &file)?;
-        session.screen.line(&format!("wrote the receipt to {}: anyone with the log's public key can check it with `evidence verify`", file.display()));
+        let key = global.context()?.checkpoint_key;
+        session.screen.line(&format!(
+            "wrote the receipt, which anyone can check:\n  controlplane evidence verify {} --key {}",
+            shell_quote(&file.to_string_lossy()),
+            shell_quote(key.as_deref().unwrap_or("PUBLIC_KEY"))
+        ));
     } else if output.receipt.is_some() {
         session
             .screen

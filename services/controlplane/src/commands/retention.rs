@@ -129,6 +129,11 @@ pub async fn run(command: Command, global: &GlobalArgs) -> Result<(), Failure> {
             api.call(OperationName::RetentionHold, &input).await?
         }
         Command::Release { name, reason } => {
+            for request in waiting_requests(api, &name).await.unwrap_or_default() {
+                eprintln!(
+                    "warning: the request `{request}` can now erase the held data within seconds: to keep it, run `erasure cancel {request}`"
+                );
+            }
             api.call(
                 OperationName::RetentionRelease,
                 &ReleaseInput {
@@ -190,6 +195,34 @@ async fn hold_matches(
     })?;
     eprintln!("the hold does not store the values: repeat this command to cover later data");
     Ok(output)
+}
+
+async fn waiting_requests(api: &Api, hold: &LegalHoldName) -> Result<Vec<String>, Failure> {
+    let list = async |name| {
+        api.call::<ListOutput>(OperationName::ErasureList, &ListInput { name })
+            .await
+    };
+    let mention = format!("legal hold `{hold}`");
+    let mut waiting = Vec::new();
+    for request in list(None)
+        .await?
+        .items
+        .iter()
+        .filter(|it| !it.pending.is_empty())
+    {
+        let candidates = list(Some(request.name.clone()))
+            .await?
+            .obstacles
+            .unwrap_or_default();
+        if candidates
+            .iter()
+            .filter_map(|it| it.obstacle.as_ref())
+            .any(|it| it.contains(&mention))
+        {
+            waiting.push(request.name.to_string());
+        }
+    }
+    Ok(waiting)
 }
 
 /// Ignores a failed query, because the command itself has succeeded.

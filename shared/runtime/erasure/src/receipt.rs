@@ -99,6 +99,10 @@ impl Receipt {
                 completed_at = Some(event.completed_at);
             }
         }
+        // The history can be newer than the request.
+        if !deleting.is_empty() {
+            return None;
+        }
         not_erased.retain(|it| !targets.contains(it));
         let (workspace, erased_at) = last?;
         Some(Self {
@@ -107,8 +111,7 @@ impl Receipt {
             requested_by: request.requested_by.clone(),
             requested_at: request.requested_at,
             erased_at,
-            // The history can be newer than the request.
-            completed_at: completed_at.filter(|_| deleting.is_empty())?,
+            completed_at: completed_at?,
             targets,
             not_erased,
             records,

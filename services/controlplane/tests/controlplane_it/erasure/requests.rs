@@ -90,7 +90,14 @@ async fn a_request_waits_for_its_obstacles_and_lapses_with_its_principal() {
         .exits(1)
         .stderr_has("not found");
     world
-        .type_in(&["erasure", "search", "longer than a word", &held])
+        .type_in(&[
+            "erasure",
+            "search",
+            "--containing",
+            "longer than a word",
+            "--containing",
+            &held,
+        ])
         .stderr_has("value 1 has no matches");
 
     assert_contains(&run_due(&world).await, "erased 1 execution,");
@@ -99,7 +106,10 @@ async fn a_request_waits_for_its_obstacles_and_lapses_with_its_principal() {
     world
         .type_in(&["erasure", "show", "privacy-1"])
         .stdout_has_all(&["2 pending, 1 erased", "`case-1`", "has not finished"]);
-    world.ask(&["retention", "release", "case-1"]);
+    world
+        .type_in(&["retention", "release", "case-1"])
+        .exits(0)
+        .stderr_has("erasure cancel privacy-1");
     world.ask(&["execution", "approve", &blocked, "--yes"]);
     world.watch(&blocked).exits(0);
     world.run_hello();
