@@ -116,6 +116,7 @@ pub async fn run(
     options: Option<(ConnectOptions, LiveWindow)>,
     positions: watch::Receiver<Positions>,
     eraser: Eraser,
+    prints_reports: bool,
 ) {
     let Some((options, live)) = options else {
         tracing::warn!(
@@ -138,7 +139,7 @@ pub async fn run(
     };
     tokio::join!(
         archiving,
-        backup::run(&host, &archiver, positions.clone()).boxed()
+        backup::run(&host, &archiver, positions.clone(), prints_reports).boxed()
     );
 }
 

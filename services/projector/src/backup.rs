@@ -1,8 +1,13 @@
 //! Runs the continuous backup: ships new events when the projection advances, and reports the lag.
 
-use std::{convert::Infallible, time::Duration};
+use std::{
+    convert::Infallible,
+    io::{self, Write as _},
+    time::Duration,
+};
 
 use contracts::position::Positions;
+use edge::config::archive::BACKUP_REPORT;
 use futures::FutureExt as _;
 use host::{failpoint, process::Host};
 use journal::{
@@ -27,14 +32,22 @@ const URGENT_INTERVAL: Duration = Duration::from_millis(250);
 /// of cleanups and of repeated warnings.
 const UPKEEP_INTERVAL: Duration = Duration::from_mins(1);
 
+/// The lag that is printed as an outage.
+const OUTAGE: Duration = Duration::from_secs(15);
+
 /// How long a shutdown waits for the last shipment.
 const LAST_SHIPMENT_TIMEOUT: Duration = Duration::from_secs(3);
 
-pub async fn run(host: &Host, archiver: &Archiver, positions: watch::Receiver<Positions>) {
+pub async fn run(
+    host: &Host,
+    archiver: &Archiver,
+    positions: watch::Receiver<Positions>,
+    prints_reports: bool,
+) {
     let mut shipper = Shipper::new(archiver);
     let (has_shipped, first_shipment) = watch::channel(false);
     tokio::select! {
-        () = follow(host, archiver, &mut shipper, positions, &has_shipped) => {}
+        () = follow(host, archiver, &mut shipper, positions, &has_shipped, prints_reports) => {}
         never = tidy(archiver, first_shipment) => match never {},
         () = host.shutdown.cancelled() => {}
     }
@@ -59,6 +72,7 @@ async fn follow(
     shipper: &mut Shipper<'_>,
     mut positions: watch::Receiver<Positions>,
     has_shipped: &watch::Sender<bool>,
+    prints_reports: bool,
 ) {
     let mut requests = None;
     let mut waiting = Vec::new();
@@ -68,11 +82,16 @@ async fn follow(
         }
         let started = Instant::now();
         positions.mark_unchanged();
+        let mut lag = Lag {
+            since: started,
+            prints: prints_reports && *has_shipped.borrow(),
+            is_printed: false,
+        };
         let has_storage = tokio::select! {
             has_storage = ship_with_retries(archiver, shipper) => has_storage,
-            never = report_lag(host, started) => match never {},
+            never = lag.report(host) => match never {},
         };
-        host.metrics.archiving.set_backup_lag(Duration::ZERO);
+        lag.end(host);
         host.metrics.archiving.set_backup_enabled(has_storage);
         has_shipped.send_replace(has_storage);
         for request in waiting.drain(..) {
@@ -134,11 +153,43 @@ async fn ship_with_retries(archiver: &Archiver, shipper: &mut Shipper<'_>) -> bo
     }
 }
 
-async fn report_lag(host: &Host, since: Instant) -> Infallible {
-    loop {
-        sleep(Duration::from_secs(1)).await;
-        host.metrics.archiving.set_backup_lag(since.elapsed());
+/// The time that one shipment takes.
+struct Lag {
+    since: Instant,
+    prints: bool,
+    is_printed: bool,
+}
+
+impl Lag {
+    async fn report(&mut self, host: &Host) -> Infallible {
+        loop {
+            sleep(Duration::from_secs(1)).await;
+            let lag = self.since.elapsed();
+            host.metrics.archiving.set_backup_lag(lag);
+            if self.prints && !self.is_printed && lag >= OUTAGE {
+                self.is_printed = true;
+                print(
+                    "has stalled, so a restore would lose new work: see `controlplane backup --status`, or stop all work \
+                     with `hold place --all`",
+                );
+            }
+        }
     }
+
+    fn end(self, host: &Host) {
+        host.metrics.archiving.set_backup_lag(Duration::ZERO);
+        if self.is_printed {
+            print(&format!(
+                "has caught up after {} s",
+                self.since.elapsed().as_secs()
+            ));
+        }
+    }
+}
+
+fn print(text: &str) {
+    // `up` may have exited.
+    let _ = writeln!(io::stdout(), "{BACKUP_REPORT}{text}");
 }
 
 /// Deletes what is no longer needed. This runs beside the shipments, because it can take much longer.

@@ -74,7 +74,7 @@ impl Eraser {
             signer: signer.map(Arc::new),
             status: Arc::new(status),
             signals,
-            prints_reports: settings.prints_erasure_reports,
+            prints_reports: settings.prints_reports,
         })
     }
 

@@ -142,6 +142,7 @@ pub async fn start(host: Arc<Host>, config: Config) -> anyhow::Result<Work> {
         archiver_options,
         positions.clone(),
         eraser,
+        config.archive.prints_reports,
     );
     if let Some(postgres) = postgres {
         // Nothing waits for this task, so PostgreSQL cannot delay queries, archiving or shutdown.

@@ -1,4 +1,4 @@
-//! The part of `up` in the projector's erasure runs: it forwards SIGUSR1, and prints their reports.
+//! The part of `up` in the projector's erasure runs: it forwards SIGUSR1, and prints the projector's reports.
 //!
 //! * `files`: empties the process logs, and extends the list of erasures
 
@@ -9,6 +9,7 @@ use std::{sync::Arc, time::Duration};
 use anyhow::Context as _;
 use client::failure::Failure;
 use contracts::time::Timestamp;
+use edge::config::archive::BACKUP_REPORT;
 use host::clock::{Ambient as _, System};
 use journal::jetstream::ConnectOptions;
 use terminal::screen::Screen;
@@ -113,7 +114,12 @@ impl ErasureRuns {
             }
             has_failed = updated.is_err();
             for line in lines {
-                self.screen.note(TOPIC, &line);
+                let topic = if line.starts_with(BACKUP_REPORT) {
+                    "storage"
+                } else {
+                    TOPIC
+                };
+                self.screen.note(topic, &line);
             }
         }
     }

@@ -227,7 +227,7 @@ fn environment(settings: &ServiceSettings<'_>, instance: Instance) -> Vec<(&'sta
             let file = instance.read_model(directory);
             env.push((names::DATABASE_URL, format!("sqlite://{}", file.display())));
             env.push((names::CHECKPOINT_NAME, Checkpoints::default().name));
-            env.push((names::ERASURE_REPORTS, "stdout".to_owned()));
+            env.push((names::REPORTS, "stdout".to_owned()));
             env.extend(settings.erase_at.map(|it| (names::ERASE_AT, it.to_owned())));
         }
         Service::Notifier => {

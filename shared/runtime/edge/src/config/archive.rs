@@ -11,6 +11,9 @@ use super::{Config, ConfigError, names, parse_var, secret_file, var};
 /// The broker user for archiving.
 pub const USER: &str = "archiver";
 
+/// The start of the reports that concern the backup. All others concern erasures.
+pub const BACKUP_REPORT: &str = "the backup ";
+
 /// The archive settings. Archiving is disabled in this process if there is no password.
 #[derive(Debug, Clone)]
 pub struct Archive {
@@ -18,7 +21,7 @@ pub struct Archive {
     pub live: LiveWindow,
     /// The value of [`names::ERASE_AT`], which the projector parses.
     pub erase_at: Option<String>,
-    pub prints_erasure_reports: bool,
+    pub prints_reports: bool,
 }
 
 impl Default for Archive {
@@ -27,7 +30,7 @@ impl Default for Archive {
             password: None,
             live: LiveWindow::DEFAULT,
             erase_at: None,
-            prints_erasure_reports: false,
+            prints_reports: false,
         }
     }
 }
@@ -58,11 +61,9 @@ impl Archive {
             password: secret_file(names::ARCHIVER_PASSWORD_FILE)?,
             live,
             erase_at: var(names::ERASE_AT),
-            prints_erasure_reports: parse_var(
-                names::ERASURE_REPORTS,
-                "use `stdout`, or leave it unset",
-                |text| (text == "stdout").then_some(true),
-            )?
+            prints_reports: parse_var(names::REPORTS, "use `stdout`, or leave it unset", |text| {
+                (text == "stdout").then_some(true)
+            })?
             .unwrap_or(false),
         })
     }

@@ -183,8 +183,8 @@ pub const ALL: &[Setting] = &[
     ),
     for_services(
         PROJECTOR,
-        names::ERASURE_REPORTS,
-        "`stdout` also prints erasure results there",
+        names::REPORTS,
+        "`stdout` also prints erasures and backup outages there",
     ),
     for_services(
         PROJECTOR,
