@@ -16,6 +16,7 @@ use contracts::{
     problem::Code,
     registry::OperationName,
 };
+use serde::de::IgnoredAny;
 use serde_json::json;
 use terminal::{
     screen::{Screen, count, sanitize_text},
@@ -216,12 +217,20 @@ fn render_placed(screen: Screen, output: &PlaceOutput) -> String {
     format!("{held}  {scope}  since {placed_at} by {placed_by}{reason_text}")
 }
 
-/// Returns a warning if the hold targets an actor that has no executions, which suggests a typo. This is not an
+/// Returns a warning if the hold targets an unknown actor without executions, which suggests a typo. This is not an
 /// error, because an identity provider can issue any ID.
 async fn unknown_actor_warning(api: &Api, hold: &Hold) -> Option<String> {
     let HoldScope::Actor(actor) = &hold.scope else {
         return None;
     };
+    let input = json!({ "principalId": actor });
+    if api
+        .call::<IgnoredAny>(OperationName::PrincipalGet, &input)
+        .await
+        .is_ok()
+    {
+        return None;
+    }
     let input = json!({ "ownerId": actor, "limit": 1 });
     let found: ExecutionsFound = api.call(OperationName::ExecutionList, &input).await.ok()?;
     let input = json!({ "endUser": actor, "limit": 1 });

@@ -317,6 +317,9 @@ impl<'a> Reloader<'a> {
             Consent::Ask => {}
         }
         self.list(changes);
+        if let Some(warning) = relocation::warning(self.directory)? {
+            self.screen.note("warning", &warning);
+        }
         let request = self.confirmations.request(&self.file, changes).await?;
         self.save_status(
             State::Waiting,

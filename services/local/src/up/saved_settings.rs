@@ -31,7 +31,7 @@ use super::{
     bridges,
     directory::{CONNECTIONS, Directory, PROJECT, Settings, make_private},
     drafter,
-    project::relocation,
+    project::relocation::Original,
     setup::{check_destinations, check_slack_file},
     store_key::KeyRecord,
 };
@@ -165,8 +165,12 @@ impl Restoration<'_> {
         let Some(file) = &self.saved.project else {
             return Ok(());
         };
-        relocation::expect(self.directory, file)?;
-        if self.recover(file)?.is_none() {
+        let original = Original {
+            root: file.parent().unwrap_or(file).to_owned(),
+            file: self.recover(file)?.map(|it| self.destination.join(it)),
+        };
+        original.save(self.directory)?;
+        if original.file.is_none() {
             self.notes.push(format!(
                 "the project file `{}` is missing: put it back",
                 file.display()

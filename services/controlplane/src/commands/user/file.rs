@@ -76,7 +76,7 @@ impl Location {
             let mut new = credentials
                 .last()
                 .cloned()
-                .ok_or_else(|| self.not_found(id))?;
+                .ok_or_else(|| self.not_found(id, &[]))?;
             new.token_hash = token_hash(token);
             new.not_after = not_after.or(new.not_after);
             if !new.is_valid_at(now) {
@@ -127,11 +127,16 @@ impl Location {
             .map_err(|rejection| Failure::Unsuccessful(rejection.to_string()))
     }
 
-    pub fn not_found(&self, id: &PrincipalId) -> Failure {
+    pub fn not_found(&self, id: &PrincipalId, recorded: &[PrincipalSummary]) -> Failure {
+        const LISTED_MAX: usize = 30;
         let credentials = self.credentials().unwrap_or_default();
-        let known: BTreeSet<_> = credentials.iter().map(|it| it.id.as_str()).collect();
-        let known = known.into_iter().collect::<Vec<_>>().join(", ");
-        let known = if known.is_empty() { "nobody" } else { &known };
+        let mut known: BTreeSet<_> = credentials.iter().map(|it| it.id.as_str()).collect();
+        known.extend(recorded.iter().map(|it| it.id.as_str()));
+        let known = match known.len() {
+            0 => "nobody".to_owned(),
+            1..=LISTED_MAX => Vec::from_iter(known).join(", "),
+            number => format!("{number} users: see `user list`"),
+        };
         let workspace = &self.workspace;
         Failure::Unsuccessful(format!(
             "`{id}` not found in workspace `{workspace}`, which has {known}"

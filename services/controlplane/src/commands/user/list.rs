@@ -67,6 +67,7 @@ pub async fn run(target: Target, with_revoked: bool, global: &GlobalArgs) -> Res
     let screen = global.screen();
     screen.print_result(&json!({ "workspace": workspace, "items": rows }), || {
         let cells: Vec<_> = rows.iter().map(cells).collect();
+        let cells: Vec<_> = cells.chunk_by(PartialEq::eq).map(merge_tokens).collect();
         screen.table(&["id", "type", "permissions", "expires", "source"], &cells)
     });
     Ok(())
@@ -106,6 +107,17 @@ fn recorded_rows(principal: PrincipalSummary) -> Vec<Row> {
             ..row.clone()
         })
         .collect()
+}
+
+/// Tokens with the same expiry would otherwise look like duplicate users.
+fn merge_tokens(identical: &[Vec<String>]) -> Vec<String> {
+    let mut row = identical.first().cloned().unwrap_or_default();
+    if identical.len() > 1
+        && let Some(source) = row.last_mut()
+    {
+        *source = format!("{source}, {} tokens", identical.len());
+    }
+    row
 }
 
 fn cells(row: &Row) -> Vec<String> {

@@ -70,14 +70,21 @@ impl Target {
         };
         let recorded = try_get(api.as_ref(), id).await.map(|it| it.principal);
         let is_elsewhere = recorded
+            .as_ref()
             .is_some_and(|it| it.source != PrincipalSource::File && it.revoked_at.is_none());
         match api {
             Some(api) if is_elsewhere => Ok(Self::Remote(api)),
             api if location.contains(id)? => Ok(Self::File(location, api)),
-            Some(_) => Err(location.not_found(id)),
+            Some(api) if recorded.is_some_and(|it| it.source != PrincipalSource::File) => {
+                Ok(Self::Remote(api))
+            }
+            Some(api) => {
+                let others = calls::principals(&api, false).await.unwrap_or_default();
+                Err(location.not_found(id, &others))
+            }
             None => Err(Failure::Unsuccessful(format!(
                 "{}: only the principals file was searched, so to manage a user that was added through the API, log in to that workspace",
-                location.not_found(id)
+                location.not_found(id, &[])
             ))),
         }
     }

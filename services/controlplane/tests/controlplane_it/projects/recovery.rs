@@ -54,6 +54,7 @@ async fn only_an_edit_needs_a_confirmation_after_a_restore_in_another_directory(
         .type_in(&["hold", "place", "--skill", "core.wait"])
         .exits(0)
         .stderr_has("not backed up yet");
+    world.process().line("the backup has stalled").await;
     world.stop().await;
     // The services may have created directories in its place.
     let _ = fs::remove_dir_all(&storage);
@@ -68,6 +69,7 @@ async fn only_an_edit_needs_a_confirmation_after_a_restore_in_another_directory(
     restore(&storage, &world.data(), &[]).exits(0);
     shop.write(&rules("./other"));
     world.again_with(&["--project", &shop.file()]).await;
+    world.process().line("may be an old copy").await;
     world.process().line("restart with `up --yes`").await;
     world.type_in(&["doctor"]).stdout_has("hold lift --restore");
 
@@ -79,4 +81,24 @@ async fn only_an_edit_needs_a_confirmation_after_a_restore_in_another_directory(
         call(&world, "drop", note.to_str().unwrap()).await["outcome"],
         "done"
     );
+}
+
+#[tokio::test]
+async fn commands_for_an_incident_know_the_users_of_the_project() {
+    let shop = Shop::new("agents: [support]\n");
+    let world = shop.up().await;
+    for (actor, is_typo) in [("support", false), ("suport", true)] {
+        let held = world.type_in(&["hold", "place", "--actor", actor]);
+        assert_eq!(held.exits(0).err.contains("spelling"), is_typo);
+    }
+    world
+        .type_in(&["user", "revoke", "suport"])
+        .exits(1)
+        .stderr_has("support");
+    world.ask(&["user", "revoke", "support"]);
+    world
+        .type_in(&["user", "revoke", "support"])
+        .exits(0)
+        .stdout_has("already revoked");
+    assert!(!world.type_in(&["doctor"]).out.contains("user rotate"));
 }

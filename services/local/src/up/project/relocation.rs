@@ -1,21 +1,36 @@
 //! A project that a restore finds in another directory. Its rules contain absolute paths, so it would look edited.
 
-use std::{
-    fs, io,
-    path::{Path, PathBuf},
-};
+use std::{fs, io, path::PathBuf};
 
 use anyhow::Context as _;
-use client::{failure::Failure, secrets::write_private_json};
+use client::secrets::write_private_json;
 use project::{loaded::Project, plan::Plan, workspace::Workspace};
+use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use crate::up::directory::{Directory, read_json};
 
-/// Remembers the directory of the original's project file, until the project is next applied.
-pub(in crate::up) fn expect(directory: &Directory, original: &Path) -> Result<(), Failure> {
-    Ok(write_private_json(&file(directory), &original.parent())
-        .context("cannot record the project's directory")?)
+/// What a restore remembers until the project is next applied.
+#[derive(Serialize, Deserialize)]
+pub(in crate::up) struct Original {
+    pub root: PathBuf,
+    /// The original project file, or its restored copy.
+    pub file: Option<PathBuf>,
+}
+
+impl Original {
+    pub fn save(&self, directory: &Directory) -> anyhow::Result<()> {
+        write_private_json(&file(directory), self).context("cannot record the project's directory")
+    }
+}
+
+/// Returns a warning for a project that differs from the restored workspace, because the operator's copy may be old.
+pub(super) fn warning(directory: &Directory) -> anyhow::Result<Option<String>> {
+    let original = read_json::<Original>(&file(directory))?;
+    Ok(original.map(|it| {
+        let source = it.file.map_or_else(|| "controlplane export".to_owned(), |it| it.display().to_string());
+        format!("the project file differs from what was restored, and may be an old copy: compare it with `{source}`")
+    }))
 }
 
 /// Returns whether the project would need no confirmation in its original directory.
@@ -23,10 +38,11 @@ pub(super) fn explains_changes(
     directory: &Directory,
     project: &Project,
     workspace: &Workspace,
-) -> Result<bool, Failure> {
-    let Some(original) = read_json::<String>(&file(directory))? else {
+) -> anyhow::Result<bool> {
+    let Some(original) = read_json::<Original>(&file(directory))? else {
         return Ok(false);
     };
+    let original = original.root.display();
     let mut text = json!(workspace.bundle).to_string();
     // In JSON, a path ends with a quote, which is escaped inside a policy.
     for end in ['/', '"', '\\'] {

@@ -3,7 +3,8 @@
 use std::sync::Arc;
 
 use auth::principals::Document;
-use client::{api::Api, failure::Failure};
+use client::{api::Api, calls, failure::Failure};
+use contracts::ids::PrincipalId;
 use journal::permissions::OPERATOR;
 
 use super::{broker::Broker, finding::Finding, setup::Setup};
@@ -42,7 +43,12 @@ pub async fn check(
     let Some(context) = &setup.context else {
         return Ok(evaluate(&access));
     };
-    for (name, identity) in &context.identities {
+    let revoked = revoked_principals(setup).await.unwrap_or_default();
+    for (name, identity) in context
+        .identities
+        .iter()
+        .filter(|it| !revoked.contains(&it.1.id))
+    {
         let Ok(api) = Api::token_client(context, &identity.token) else {
             continue;
         };
@@ -77,6 +83,13 @@ pub async fn check(
         });
     }
     Ok(evaluate(&access))
+}
+
+/// Their tokens are meant to be rejected.
+async fn revoked_principals(setup: &Setup) -> Option<Vec<PrincipalId>> {
+    let all = calls::principals(&setup.api("admin")?, true).await.ok()?;
+    let revoked = all.into_iter().filter(|it| it.revoked_at.is_some());
+    Some(revoked.map(|it| it.id).collect())
 }
 
 pub fn evaluate(access: &AccessInfo) -> Vec<Finding> {
