@@ -176,7 +176,7 @@ pub mod names {
     pub const LIVE_AGE: &str = "CONTROL_PLANE_LIVE_AGE";
     /// A cron expression in UTC, or `off`. If set, the projector erases only at these times, and on SIGUSR1.
     pub const ERASE_AT: &str = "CONTROL_PLANE_ERASE_AT";
-    /// Set to `stdout` to also print the results of erasure runs as plain lines, which `up` displays.
+    /// Set to `stdout` to also print erasure results and backup outages as plain lines, which `up` displays.
     pub const REPORTS: &str = "CONTROL_PLANE_REPORTS";
     /// The Ed25519 key (PKCS #8, PEM) that the projector signs log checkpoints with, and the signer name (default
     /// `control-plane`).

@@ -5,6 +5,7 @@ use std::{
     time::Duration,
 };
 
+use bytes::Bytes;
 use contracts::{canonical::Digest, position::StreamId};
 use futures::FutureExt as _;
 use serde::de::IgnoredAny;
@@ -13,6 +14,7 @@ use tokio::time::{Instant, sleep};
 
 use super::{due::Due, pace::later, state::Padding, sweeper::Sweeper};
 use crate::{
+    Unavailable,
     archive::{ArchiveError, PurgeOutcome, SealDue},
     erased::Hidden,
     generation::StorageError,
@@ -183,7 +185,7 @@ impl Sweeper<'_> {
         }
         for digest in self.live_objects().await? {
             if let Some(tombstone) = due.replacements.get(&digest) {
-                journal.put(digest, tombstone.clone()).await?;
+                self.put_tombstone(digest, tombstone).await?;
             } else if journal.get_from_broker(&digest).await.is_err()
                 && let Some(bytes) = generation.object(&digest).await?
             {
@@ -191,6 +193,16 @@ impl Sweeper<'_> {
             }
         }
         Ok(())
+    }
+
+    /// Subjects are write-once, so a payload that a replaced sweeper has put back needs another purge.
+    async fn put_tombstone(&self, digest: Digest, tombstone: &Bytes) -> Result<(), StorageError> {
+        self.journal.put(digest, tombstone.clone()).await?;
+        if self.journal.get_from_broker(&digest).await? == *tombstone {
+            return Ok(());
+        }
+        *self.object_padding.lock().await = None;
+        Err(Unavailable::new("delete a schedule", "the broker still has its payload").into())
     }
 
     async fn live_objects(&self) -> Result<BTreeSet<Digest>, StorageError> {
