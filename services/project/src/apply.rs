@@ -10,6 +10,7 @@ use contracts::{
     notice::{NoticeRule, Trigger},
     operations::{principal::TokenOutput, skill::SkillStatus},
     position::Positions,
+    problem::Code,
     registry::OperationName,
 };
 use rules::people::roles_of;
@@ -17,9 +18,6 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 
 use crate::{FILE_NAME, loaded::Project, plan::Plan, workspace::Workspace};
-
-/// The HTTP status for something that was erased.
-const ERASED: u16 = 410;
 
 /// What applying needs from its caller.
 pub trait Host {
@@ -312,7 +310,7 @@ impl<H: Host> Applier<'_, H> {
             }
             // The server leaves an identical schedule unchanged.
             match self.scheduler.call::<Value>(OperationName::ScheduleCreate, input).await {
-                Err(failure) if failure.status() == Some(ERASED) => self.host.warn(&format!(
+                Err(failure) if failure.has_code(Code::Erased) => self.host.warn(&format!(
                     "the schedule `{id}` was erased, and does not run: remove its entry, or rename it"
                 )),
                 created => drop(created?),
@@ -337,7 +335,7 @@ fn explain_second_person(failure: Failure) -> Failure {
 
 fn ignore_missing(result: Result<(), Failure>) -> Result<(), Failure> {
     match result {
-        Err(failure) if matches!(failure.status(), Some(404 | ERASED)) => Ok(()),
+        Err(failure) if failure.status() == Some(404) || failure.has_code(Code::Erased) => Ok(()),
         result => result,
     }
 }

@@ -161,7 +161,11 @@ async fn hold_matches(
     let mut tasks = Vec::new();
     for found in subject_search::containing(api, values).await? {
         match found.id.parse() {
-            _ if !found.is_target || found.is_partial == Some(true) => {}
+            _ if !found.is_target => {}
+            _ if found.is_partial == Some(true) => eprintln!(
+                "warning: skipped {}, where the value is only part of a longer word",
+                sanitize_text(&found.id)
+            ),
             Ok(Target::Execution(id)) => executions.push(id),
             Ok(Target::Task(id)) => tasks.push(id),
             Ok(Target::Message(_) | Target::Schedule(_)) | Err(_) => {

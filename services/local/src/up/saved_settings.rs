@@ -165,12 +165,14 @@ impl Restoration<'_> {
         let Some(file) = &self.saved.project else {
             return Ok(());
         };
+        let found = self.recover(file)?;
+        let copy = found.as_ref().filter(|it| *it != file);
         let original = Original {
             root: file.parent().unwrap_or(file).to_owned(),
-            file: self.recover(file)?.map(|it| self.destination.join(it)),
+            file: copy.map(|it| self.destination.join(it)),
         };
         original.save(self.directory)?;
-        if original.file.is_none() {
+        if found.is_none() {
             self.notes.push(format!(
                 "the project file `{}` is missing: put it back",
                 file.display()

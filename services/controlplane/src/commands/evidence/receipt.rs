@@ -29,7 +29,7 @@ fn render(receipt: &Receipt) -> String {
     ];
     lines.extend(receipt.targets.iter().map(|it| format!("  {it}")));
     if !receipt.not_erased.is_empty() {
-        lines.push("requested, but NOT erased:".to_owned());
+        lines.push("requested, but not erased:".to_owned());
         lines.extend(receipt.not_erased.iter().map(|it| format!("  {it}")));
     }
     lines.push("the receipt is the signer's statement, and does not cover full backups, exports or other copies".to_owned());

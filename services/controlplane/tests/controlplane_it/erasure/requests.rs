@@ -212,7 +212,10 @@ async fn a_receipt_names_what_a_legal_hold_has_kept() {
     world.watch(&compensable).exits(0);
 
     let preserve = |value| world.type_in(&["retention", "hold", "case-1", "--containing", value]);
-    preserve("C-9999").exits(1).stderr_has("nothing is held");
+    preserve("C-104")
+        .exits(1)
+        .stderr_has("part of a longer word")
+        .stderr_has("nothing is held");
     preserve("C-1042").exits(0).stdout_has(&held);
     let short = format!("execution:{}", held.split_at(13).0);
     world

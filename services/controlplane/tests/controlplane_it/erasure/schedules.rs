@@ -124,6 +124,7 @@ async fn a_lost_payload_stops_only_its_schedule() {
     world.again().await;
     world.run_hello();
     create(&world, "other", "Note").exits(0);
+    eventually(|| world.ask(&["incident", "list"]).to_string().find("leap")).await;
     world
         .type_in(&["replay", "--all"])
         .exits(1)

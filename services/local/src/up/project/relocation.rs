@@ -14,7 +14,7 @@ use crate::up::directory::{Directory, read_json};
 #[derive(Serialize, Deserialize)]
 pub(in crate::up) struct Original {
     pub root: PathBuf,
-    /// The original project file, or its restored copy.
+    /// The restored copy of a missing project file.
     pub file: Option<PathBuf>,
 }
 
