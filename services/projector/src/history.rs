@@ -7,6 +7,7 @@ use contracts::{
     time::Timestamp,
 };
 use domain::execution::Corruption;
+use host::incident::POISON;
 use journal::{
     history::HistoryError,
     stored::{Raw, Unreadable},
@@ -22,7 +23,6 @@ pub struct HistoryBreak {
 }
 
 /// Incident codes. The other services use the same codes, so that one failure produces one incident.
-pub const POISON: &str = "POISON_MESSAGE";
 pub const CORRUPT: &str = "AGGREGATE_CORRUPT";
 pub const FORKED: &str = "LOG_FORKED";
 

@@ -147,7 +147,7 @@ impl<'e> Batch<'_, 'e> {
             Ok(recorded) => recorded,
             Err(error) => {
                 self.incidents
-                    .push(incidents::unreadable_incident(&entry.raw.subject, error));
+                    .push(Incident::of_unreadable(&entry.raw.subject, error));
                 if let Some(subject) = &row.subject {
                     let aggregate = &subject.aggregate;
                     let applied = contain_async(self.apply_unreadable(aggregate)).await;

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use contracts::{canonical::Digest, ids::WorkspaceId, record::RecordedEvent};
+use contracts::record::RecordedEvent;
 use host::{
     health::UnreadyReason,
     incident::{self, Incident, RaiseError},
@@ -10,29 +10,12 @@ use host::{
     write::WriteError,
 };
 use journal::format_error_chain;
-use journal::{append::AppendError, history::LoadError, stored::Unreadable};
+use journal::{append::AppendError, history::LoadError};
 
 use super::StoreOutcome;
-use crate::history::{HistoryBreak, POISON};
+use crate::history::HistoryBreak;
 
 const RETRY_AFTER: Duration = Duration::from_secs(1);
-
-/// Builds the incident for a message that this binary cannot decode. Other services raise an identical incident for
-/// the same message.
-pub fn unreadable_incident(subject: &str, error: &Unreadable) -> Incident {
-    let workspace = subject
-        .split('.')
-        .nth(1)
-        .and_then(|token| token.parse().ok());
-    Incident {
-        workspace: workspace.unwrap_or_else(WorkspaceId::global),
-        subject_id: Digest::of(subject.as_bytes()).to_string(),
-        code: POISON,
-        cause: format_error_chain(error),
-        about: subject.to_owned(),
-        event: None,
-    }
-}
 
 /// Builds the incident for an event that makes its aggregate's history invalid.
 pub fn break_incident(recorded: &RecordedEvent, broken: &HistoryBreak) -> Incident {

@@ -101,6 +101,7 @@ where
     host.tracer = logging::tracer(&host.process(), &config.traces, &host.metrics);
     let host = Arc::new(host);
     restore::enforce_fence(&host).await?;
+    tokio::spawn(host::incident::report_catalogue_losses(Arc::clone(&host)));
     let shutdown_state = Arc::new(ShutdownState::new(Arc::clone(&host)));
     let serves_api = matches!(service, Service::Intake | Service::Projector);
     let grace = if serves_api {

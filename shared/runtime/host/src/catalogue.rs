@@ -20,6 +20,7 @@ use tokio::{
 
 use crate::{
     aggregate,
+    incident::Incident,
     invariant::{self, Violation},
 };
 
@@ -35,7 +36,11 @@ pub struct Follower {
     /// Set once an event has violated an invariant. Only another binary can apply that event, and skipping it could
     /// lose a hold or a revocation, so the catalog then stays before it.
     violation: OnceLock<(AggregateId, Violation)>,
+    losses: Losses,
 }
+
+/// The incidents for events that were skipped because their payload is lost.
+type Losses = watch::Sender<Vec<Incident>>;
 
 struct State {
     catalogue: Arc<Catalogue>,
@@ -103,6 +108,7 @@ impl Follower {
         Self {
             journal,
             violation: OnceLock::new(),
+            losses: Losses::default(),
             latest: watch::Sender::new(Arc::new(Catalogue::empty())),
             state: Mutex::new(State {
                 catalogue: Arc::new(Catalogue::empty()),
@@ -190,6 +196,10 @@ impl Follower {
         self.violation.get()
     }
 
+    pub(crate) fn losses(&self) -> watch::Receiver<Vec<Incident>> {
+        self.losses.subscribe()
+    }
+
     async fn confirm(&self, catalogue: &mut Arc<Catalogue>) -> Result<(), FollowError> {
         if let Some(violation) = self.violation() {
             return Err(FollowError::of_violation(violation));
@@ -202,7 +212,8 @@ impl Follower {
         if end == seen {
             return Ok(());
         }
-        match fold_before_violation(self.journal.as_ref(), Arc::make_mut(catalogue), end).await? {
+        let catalogue = Arc::make_mut(catalogue);
+        match fold_before_violation(self.journal.as_ref(), catalogue, end, &self.losses).await? {
             Some(found) => Err(FollowError::of_violation(
                 self.violation.get_or_init(|| found),
             )),
@@ -217,14 +228,14 @@ pub async fn fold_to(
     catalogue: &mut Catalogue,
     end: u64,
 ) -> Result<(), FollowError> {
-    match fold_before_violation(journal, catalogue, end).await? {
+    match fold_before_violation(journal, catalogue, end, &Losses::default()).await? {
         Some(found) => Err(FollowError::of_violation(&found)),
         None => Ok(()),
     }
 }
 
 /// Returns the aggregate of an event whose payload was erased or lost. A power failure can lose a schedule's object and keep
-/// its event, which must stop only that schedule. The projector raises the incident.
+/// its event, which must stop only that schedule.
 fn without_content(entry: &Entry) -> Option<AggregateId> {
     if !matches!(
         entry.recorded,
@@ -240,6 +251,7 @@ async fn fold_before_violation(
     journal: &dyn Journal,
     catalogue: &mut Catalogue,
     mut end: u64,
+    losses: &Losses,
 ) -> Result<Option<(AggregateId, Violation)>, FollowError> {
     let mut found = None;
     while catalogue.sequence() < end {
@@ -261,6 +273,10 @@ async fn fold_before_violation(
             if let Some(aggregate) = without_content(&entry)
                 && catalogue.apply_stub(sequence, &aggregate)
             {
+                if let Err(error @ Unreadable::Payload { .. }) = &entry.recorded {
+                    let incident = Incident::of_unreadable(&entry.raw.subject, error);
+                    losses.send_modify(|it| it.push(incident));
+                }
                 continue;
             }
             match entry.recorded {

@@ -1,6 +1,8 @@
 //! Incidents: failures that need an operator's attention. An incident is stored before the message that revealed it
 //! is acknowledged.
 
+use std::{sync::Arc, time::Duration};
+
 use contracts::{
     canonical::Digest,
     event::Service,
@@ -10,7 +12,7 @@ use contracts::{
     subject::AggregateId,
 };
 use domain::incident::Incidents;
-use journal::{format_error_chain, history::LoadError};
+use journal::{format_error_chain, history::LoadError, stored::Unreadable};
 use telemetry::trace::event_span::Parent;
 
 use crate::{
@@ -20,6 +22,11 @@ use crate::{
     tracked::Tracked,
     write::{WriteError, Writer},
 };
+
+/// The incident code for a message that cannot be read.
+pub const POISON: &str = "POISON_MESSAGE";
+
+const RETRY_AFTER: Duration = Duration::from_secs(10);
 
 #[derive(Debug, thiserror::Error)]
 pub enum RaiseError {
@@ -42,6 +49,22 @@ pub struct Incident {
 }
 
 impl Incident {
+    /// Builds the incident for a message that this binary cannot decode. It is identical in every service.
+    pub fn of_unreadable(subject: &str, error: &Unreadable) -> Self {
+        let workspace = subject
+            .split('.')
+            .nth(1)
+            .and_then(|token| token.parse().ok());
+        Self {
+            workspace: workspace.unwrap_or_else(WorkspaceId::global),
+            subject_id: Digest::of(subject.as_bytes()).to_string(),
+            code: POISON,
+            cause: format_error_chain(error),
+            about: subject.to_owned(),
+            event: None,
+        }
+    }
+
     /// Builds the incident for an invariant that was violated while `aggregate` was processed.
     pub fn of_violation(aggregate: &AggregateId, violation: &Violation) -> Self {
         Self {
@@ -102,6 +125,36 @@ pub async fn raise_or_log(host: &Host, incident: &Incident) {
             reason = format_error_chain(&error),
             "cannot raise an incident"
         );
+    }
+}
+
+/// Raises an incident for each event that this process's catalog skips. The projection cannot be relied on for this,
+/// because it may have read the event before the payload was lost.
+pub async fn report_catalogue_losses(host: Arc<Host>) {
+    let reporting = Box::pin(raise_losses(&host));
+    host.shutdown.run_until_cancelled(reporting).await;
+}
+
+async fn raise_losses(host: &Host) {
+    let mut losses = host.catalogue.losses();
+    let mut reported = 0;
+    loop {
+        let next = losses.borrow_and_update().get(reported).cloned();
+        let Some(incident) = next else {
+            if losses.changed().await.is_err() {
+                return;
+            }
+            continue;
+        };
+        // Every start finds the same loss, which must not reopen a resolved incident.
+        match raise_unless(host, &incident, |it| !it.raised.is_empty()).await {
+            Ok(()) => reported += 1,
+            Err(error) => {
+                let reason = format_error_chain(&error);
+                tracing::warn!(reason, "failed to store an incident, will retry");
+                tokio::time::sleep(RETRY_AFTER).await;
+            }
+        }
     }
 }
 

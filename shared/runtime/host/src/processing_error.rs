@@ -103,7 +103,7 @@ impl From<LoadError> for ProcessingError {
                 cause: error.to_string(),
             },
             LoadError::Unreadable { .. } => Self::Poison {
-                code: "POISON_MESSAGE",
+                code: incident::POISON,
                 cause: format_error_chain(&error),
             },
             LoadError::Erased(stub) => Self::Erased(stub.subject.aggregate.to_string()),
@@ -243,7 +243,7 @@ impl ProcessingError {
             Self::Poison { code, cause } => raise(host, &about(code, cause)).await,
             Self::Erased(erased) => {
                 let incident = about(
-                    "POISON_MESSAGE",
+                    incident::POISON,
                     format!("it depends on `{erased}`, which was erased"),
                 );
                 if incident.about == erased {
@@ -392,7 +392,7 @@ pub fn classify_unreadable(message: &Message) -> ProcessingError {
             ProcessingError::Erased(raw.subject.clone())
         }
         Message::Unreadable { error, .. } => ProcessingError::Poison {
-            code: "POISON_MESSAGE",
+            code: incident::POISON,
             cause: format_error_chain(error),
         },
         Message::Event { .. } | Message::Timer(_) | Message::Inbox { .. } => {

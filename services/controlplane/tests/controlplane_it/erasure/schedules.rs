@@ -108,6 +108,8 @@ async fn a_republished_schedule_is_hidden_online_and_deleted_offline() {
 async fn a_lost_payload_stops_only_its_schedule() {
     let mut world = World::up().await;
     create(&world, "leap", "Note").exits(0);
+    // Once the read model has the schedule, the projection does not read its payload again.
+    eventually(|| world.ask(&["schedule", "list"]).to_string().find("leap")).await;
     world.stop().await;
     let accounts = fs::read_dir(world.path("broker/data/jetstream")).unwrap();
     let mut folders: Vec<_> = accounts
