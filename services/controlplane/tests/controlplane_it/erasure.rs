@@ -6,6 +6,8 @@ mod cluster;
 mod during_backup;
 #[path = "erasure/online.rs"]
 mod online;
+#[path = "erasure/piped_key.rs"]
+mod piped_key;
 #[path = "erasure/requests.rs"]
 mod requests;
 #[path = "erasure/residue.rs"]

@@ -33,9 +33,13 @@ pub(super) const STORE: &str = "broker/data";
 const LOCK: &str = "lock";
 pub(super) const CONNECTIONS: &str = "connections";
 pub(super) const PROJECT: &str = "project";
+pub(super) const RUN: &str = "run";
 const SECRETS: &str = "secrets";
 const SETTINGS: &str = "settings.json";
 pub(super) const STORAGE: &str = "storage";
+
+/// The extension of the sockets in [`RUN`].
+pub(super) const SOCKET: &str = "socket";
 
 /// The directory format version. Increment it for any change that older releases would misread. Only a directory
 /// with an encrypted store has format 2, because an older release would delete that store.
@@ -55,7 +59,7 @@ const BEFORE_SETTINGS: [&str; 10] = [
     "keys",
     "logs",
     "broker",
-    "run",
+    RUN,
     "examples",
     ".gitignore",
     "settings.part",
@@ -103,6 +107,13 @@ fn first_format() -> u32 {
     1
 }
 
+impl Drop for Directory {
+    /// Some tools cannot copy a directory that contains a socket.
+    fn drop(&mut self) {
+        let _ = self.clear_run(&[SOCKET]);
+    }
+}
+
 impl Directory {
     pub fn open(path: &Path) -> Result<Self, Failure> {
         let prepared = Self::prepare(path);
@@ -112,6 +123,18 @@ impl Directory {
             return Err(Failure::Unsuccessful(message));
         }
         prepared
+    }
+
+    /// Removes the files in [`RUN`] that have one of these extensions.
+    fn clear_run(&self, extensions: &[&str]) -> io::Result<()> {
+        for entry in fs::read_dir(self.run())? {
+            let path = entry?.path();
+            let extension = path.extension().and_then(OsStr::to_str);
+            if extension.is_some_and(|it| extensions.contains(&it)) {
+                fs::remove_file(path)?;
+            }
+        }
+        Ok(())
     }
 
     /// Returns whether a process is using the directory.
@@ -143,7 +166,9 @@ impl Directory {
             make_private(&subdirectory)?;
         }
         // Stale addresses from an earlier run would be mistaken for this run's.
-        remove_addresses(&directory.run()).context("cannot clear `run`")?;
+        directory
+            .clear_run(&["address", "ports", SOCKET])
+            .context("cannot clear `run`")?;
         fs::write(directory.example(), EXAMPLE).context("cannot write the example file")?;
         // Add a `.gitignore`, because the directory contains secrets and may be inside a Git checkout.
         let written = match File::create_new(directory.root.join(".gitignore")) {
@@ -203,7 +228,7 @@ impl Directory {
 
     /// Returns the directory where children write their addresses.
     pub fn run(&self) -> PathBuf {
-        self.root.join("run")
+        self.root.join(RUN)
     }
 
     /// Returns the path of the Prometheus targets file.
@@ -493,17 +518,6 @@ fn find_foreign_file(root: &Path) -> io::Result<Option<String>> {
 fn effective_uid() -> u32 {
     // SAFETY: `geteuid` takes no arguments and always succeeds.
     unsafe { libc::geteuid() }
-}
-
-fn remove_addresses(run: &Path) -> io::Result<()> {
-    for entry in fs::read_dir(run)? {
-        let path = entry?.path();
-        let is_ours = |name: &OsStr| name == "address" || name == "ports";
-        if path.extension().is_some_and(is_ours) {
-            fs::remove_file(path)?;
-        }
-    }
-    Ok(())
 }
 
 fn lock(path: &Path) -> Result<File, Failure> {

@@ -39,14 +39,19 @@ pub(super) async fn prepare(
     };
     if let Some(key) = &wanted {
         require_outside(setup.directory, "store key", &key.record.file)?;
+        key.share(setup.directory)?;
         setup.settings.save_format(setup.directory, true)?;
     }
     if store.exists()
         && recorded.as_ref().map(|it| it.digest) != wanted.as_ref().map(|it| it.record.digest)
     {
+        let previous = current()?;
+        if let Some(key) = &previous {
+            key.share(setup.directory)?;
+        }
         let copy = StoreCopy {
             directory: setup.directory,
-            from: &Store::new(setup, binary, store, current()?)?,
+            from: &Store::new(setup, binary, store, previous)?,
             to: wanted.clone(),
         };
         setup

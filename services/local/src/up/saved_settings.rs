@@ -131,7 +131,7 @@ impl Restoration<'_> {
         let restored = Settings::read(self.directory.root())?;
         settings.workspace = restored.workspace;
         settings.streams = restored.streams;
-        let is_encrypted = KeyRecord::file_of(self.directory.root())?.is_some();
+        let is_encrypted = KeyRecord::of(self.directory.root())?.is_some();
         Ok(settings.save_format(self.directory, is_encrypted)?)
     }
 

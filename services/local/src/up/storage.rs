@@ -27,13 +27,10 @@ use ops::{
 use tokio::time::timeout;
 
 pub use self::record::of_directory;
-use self::{
-    attachment::Attachment,
-    record::{Record, is_pipe},
-};
+use self::{attachment::Attachment, record::Record};
 use super::{
     broker::Broker, child::Children, directory::Directory, saved_settings::saver::Saver,
-    setup::LocalSetup, store_key::KeyRecord,
+    setup::LocalSetup,
 };
 
 const TOPIC: &str = "storage";
@@ -114,13 +111,10 @@ async fn attach_managed(
     let admin = admin(broker).await?;
     let current = admin.binding().await.map_err(failure)?;
     let args = &setup.args.storage;
-    let settings = if current.is_none()
-        && !args.is_specified()
-        && let Some(requirement) = unmet_requirement(setup.directory, broker).await?
-    {
+    let settings = if current.is_none() && !args.is_specified() && is_too_old(broker).await? {
         setup.screen.note(
             TOPIC,
-            &format!("the continuous backup and erasure runs are off: they require {requirement}"),
+            "the continuous backup and erasure runs are off: they require nats-server 2.15 or newer",
         );
         None
     } else {
@@ -136,20 +130,14 @@ async fn attach_managed(
     Ok(settings)
 }
 
-/// Setups that cannot have the default storage keep their archive in the broker.
-async fn unmet_requirement(
-    directory: &Directory,
-    broker: &BrokerSettings,
-) -> Result<Option<&'static str>, Failure> {
-    if KeyRecord::file_of(directory.root())?.is_some_and(|it| is_pipe(&it)) {
-        return Ok(Some("a regular file for `--store-key` or `--storage-key`"));
-    }
+/// A broker that cannot use a storage keeps the archive itself.
+async fn is_too_old(broker: &BrokerSettings) -> Result<bool, Failure> {
     let client = SnapshotClient::open(&broker.required_options(INSTALLER)?)
         .await
         .map_err(connection_error)?;
     let is_too_old = client.version().is_err();
     client.close().await;
-    Ok(is_too_old.then_some("nats-server 2.15 or newer"))
+    Ok(is_too_old)
 }
 
 /// An external broker has no default storage, and remembers its own.

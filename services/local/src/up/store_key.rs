@@ -4,8 +4,7 @@
 //! its key, which is checked before the server starts.
 
 use std::{
-    fs::{self, File},
-    io::Read as _,
+    fs, io,
     ops::RangeInclusive,
     path::{Path, PathBuf},
 };
@@ -15,11 +14,11 @@ use client::{failure::Failure, secrets::write_private_json};
 use contracts::canonical::{Digest, parsing::text::decode_text};
 use journal::broker::STORE_KEY_VARIABLE;
 use serde::{Deserialize, Serialize};
+use storage::key_source;
 
-use super::directory::{Directory, STORE, read_json};
+use super::directory::{Directory, RUN, SOCKET, STORE, read_json};
 
 const KEY_CHARS: RangeInclusive<usize> = 32..=1024;
-const FILE_BYTES_MAX: u64 = 8192;
 
 /// The name of a store's [`KeyRecord`]. It is inside the store, so that both are replaced together.
 pub(super) const RECORD: &str = "encryption.json";
@@ -31,9 +30,12 @@ pub struct StoreKey {
 }
 
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
 pub(super) struct KeyRecord {
     pub file: PathBuf,
     pub digest: Digest,
+    #[serde(default)]
+    pub is_piped: bool,
 }
 
 impl StoreKey {
@@ -44,10 +46,12 @@ impl StoreKey {
                 file.display()
             ))
         };
-        let mut bytes = Vec::new();
-        File::open(file)
-            .and_then(|it| it.take(FILE_BYTES_MAX).read_to_end(&mut bytes))
-            .map_err(|it| invalid(it.to_string()))?;
+        let is_piped = key_source::is_piped(file);
+        let bytes = match key_source::read(file) {
+            // The check below describes the expected content.
+            Err(error) if error.kind() == io::ErrorKind::FileTooLarge => Vec::new(),
+            read => read.map_err(|it| invalid(it.to_string()))?,
+        };
         let text = decode_text(&bytes).unwrap_or_default();
         let secret = text.trim().to_owned();
         let is_allowed = |it: char| it.is_ascii_alphanumeric() || "+/=_-".contains(it);
@@ -63,6 +67,7 @@ impl StoreKey {
             record: KeyRecord {
                 file: resolve_directory(file).unwrap_or_else(|| file.to_owned()),
                 digest,
+                is_piped,
             },
         })
     }
@@ -70,6 +75,16 @@ impl StoreKey {
     /// Returns the server's environment variable. Without quotes, the server would parse some keys as numbers.
     pub fn variable(&self) -> (&'static str, String) {
         (STORE_KEY_VARIABLE, format!("\"{}\"", self.secret))
+    }
+
+    /// Lets the services and the CLI read a piped key while this process runs, because it also encrypts the storage.
+    pub(super) fn share(&self, directory: &Directory) -> anyhow::Result<()> {
+        let socket = self.record.source(directory.root());
+        if !self.record.is_piped || socket.exists() {
+            return Ok(());
+        }
+        key_source::share(&socket, self.secret.clone())
+            .with_context(|| format!("cannot create the socket `{}`", socket.display()))
     }
 
     pub(super) fn record_in(&self, store: &Path) -> anyhow::Result<()> {
@@ -102,10 +117,18 @@ pub(super) fn require_outside(
 }
 
 impl KeyRecord {
-    /// Returns the key file of the store in the data directory `data`, if that store is encrypted.
-    pub(super) fn file_of(data: &Path) -> anyhow::Result<Option<PathBuf>> {
-        let record: Option<Self> = read_json(&data.join(STORE).join(RECORD))?;
-        Ok(record.map(|it| it.file))
+    /// Returns `None` if the store in the data directory `data` is not encrypted.
+    pub(super) fn of(data: &Path) -> anyhow::Result<Option<Self>> {
+        read_json(&data.join(STORE).join(RECORD))
+    }
+
+    /// Returns the path from which other processes read the key. A rotation needs the sockets of two keys at once.
+    pub(super) fn source(&self, data: &Path) -> PathBuf {
+        if !self.is_piped {
+            return self.file.clone();
+        }
+        let name = format!("key-{:.12}.{SOCKET}", self.digest.to_string());
+        data.join(RUN).join(name)
     }
 
     pub(super) fn key(&self) -> Result<StoreKey, Failure> {

@@ -2,7 +2,7 @@
 //!
 //! * `settings`: where the storage is; `files`: reading and writing
 //! * `directory`, `bucket`: the two kinds of storage; `deadline`: their time limits
-//! * `cipher`: checksums and encryption; `secrets`: reads keys and credentials
+//! * `cipher`: checksums and encryption; `secrets`: reads keys and credentials; [`key_source`]: their files and pipes
 
 mod bucket;
 mod cipher;
@@ -10,6 +10,7 @@ mod deadline;
 mod directory;
 mod error;
 mod files;
+pub mod key_source;
 mod secrets;
 mod settings;
 

@@ -2,21 +2,18 @@
 
 use std::{
     collections::BTreeMap,
-    env,
-    fs::File,
-    io::{self, Read as _},
+    env, io,
     path::{Path, PathBuf},
 };
 
 use contracts::canonical::parsing::text::decode_text;
 
-use crate::error::Error;
+use crate::{error::Error, key_source};
 
 const KEY_FALLBACK: &str = "CONTROL_PLANE_STORAGE_KEY_FILE";
 const CREDENTIALS_FALLBACK: &str = "CONTROL_PLANE_STORAGE_CREDENTIALS_FILE";
 
 const KEY_CHARS_MIN: usize = 32;
-const FILE_BYTES_MAX: usize = 256 * 1024;
 
 /// Values by upper-case name.
 pub(crate) type Variables = BTreeMap<String, String>;
@@ -122,20 +119,14 @@ fn parse_credentials(text: &str, wanted: Option<&str>) -> Result<Variables, Stri
 /// The recorded path is that of the host that configured the storage, and may not exist on this one.
 fn readable(recorded: &Path, fallback: Option<String>) -> PathBuf {
     match fallback {
-        Some(fallback) if File::open(recorded).is_err() => fallback.into(),
+        Some(fallback) if key_source::read(recorded).is_err() => fallback.into(),
         Some(_) | None => recorded.to_owned(),
     }
 }
 
 /// Content that is not text reads as empty, so that the caller reports the expected format.
 fn read(file: &Path) -> io::Result<String> {
-    let mut bytes = Vec::new();
-    File::open(file)?
-        .take(FILE_BYTES_MAX as u64 + 1)
-        .read_to_end(&mut bytes)?;
-    if bytes.len() > FILE_BYTES_MAX {
-        return Err(io::ErrorKind::FileTooLarge.into());
-    }
+    let bytes = key_source::read(file)?;
     Ok(decode_text(&bytes)
         .unwrap_or_default()
         .trim_end()

@@ -13,6 +13,7 @@ use client::{failure::Failure, secrets::write_private_json};
 use journal::generation::{Binding, Location, Settings};
 use ops::storage::{StorageArgs, check_key};
 use serde::{Deserialize, Serialize};
+use storage::key_source::is_piped;
 
 use crate::up::{
     directory::{Directory, STORAGE, read_json},
@@ -47,8 +48,10 @@ impl Record {
 
     /// Treats each setting that equals its default as unspecified.
     pub fn inferred(directory: &Directory, mut settings: Settings) -> anyhow::Result<Self> {
-        if let Some(store_key) = KeyRecord::file_of(directory.root())? {
-            settings.key_file.take_if(|it| is_same_file(it, &store_key));
+        if let Some(key) = KeyRecord::of(directory.root())? {
+            let source = key.source(directory.root());
+            let is_store_key = |it: &mut PathBuf| is_same_file(it, &key.file) || *it == source;
+            settings.key_file.take_if(is_store_key);
         }
         Ok(Self::new(directory, settings))
     }
@@ -72,14 +75,15 @@ impl Record {
 
     /// Applies the defaults, and checks the key.
     pub fn settings(&self, directory: &Directory) -> Result<Settings, Failure> {
-        let mut settings = self.specified(directory.root());
+        let root = directory.root();
+        let mut settings = self.specified(root);
         match &settings.key_file {
             Some(file) => require_outside(directory, "storage key", file)?,
-            None => settings.key_file = KeyRecord::file_of(directory.root())?,
+            None => settings.key_file = KeyRecord::of(root)?.map(|it| it.source(root)),
         }
-        if let Some(file) = settings.key_file.as_deref().filter(|it| is_pipe(it)) {
+        if let Some(file) = settings.key_file.as_deref().filter(|it| is_piped(it)) {
             return Err(Failure::Usage(format!(
-                "each service reads the storage's key, but `{}` is not a regular file: specify one with `--storage-key`",
+                "each service reads the storage's key, but `{}` is not a regular file: specify one with `--storage-key`, or pipe the key to `--store-key`",
                 file.display()
             )));
         }
@@ -120,20 +124,17 @@ impl Record {
 }
 
 /// Returns the storage of the data directory at the absolute path `root`, which may be in use or damaged.
+/// The caller must supply a key that was piped.
 pub fn of_directory(root: &Path) -> Result<Option<Settings>, Failure> {
     let Some(record) = read_json::<Record>(&root.join(FILE))? else {
         return Ok(None);
     };
     let mut settings = record.specified(root);
     if settings.key_file.is_none() {
-        settings.key_file = KeyRecord::file_of(root)?;
+        let key = KeyRecord::of(root)?.filter(|it| !it.is_piped);
+        settings.key_file = key.map(|it| it.file);
     }
     Ok(Some(settings))
-}
-
-/// Returns whether the path exists, but is not a file that can be read repeatedly.
-pub(super) fn is_pipe(path: &Path) -> bool {
-    path.metadata().is_ok_and(|it| !it.is_file())
 }
 
 /// Recognizes the default storage by any path, and before it exists.
