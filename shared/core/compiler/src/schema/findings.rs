@@ -195,9 +195,19 @@ fn find_subschema<'a>(root: &'a Value, pointer: &str) -> Option<&'a Value> {
             let field = schema.get("properties").and_then(|all| all.get(&token));
             field
                 .or_else(|| schema.get("items"))
+                .or_else(|| entry_schema(schema))
                 .or_else(|| schema.get("additionalProperties"))
         })
         .and_then(|schema| resolve_references(root, schema))
+}
+
+/// Returns the schema of the values in a map whose keys must all match one pattern.
+fn entry_schema(map: &Value) -> Option<&Value> {
+    let patterns = map.get("patternProperties")?.as_object()?;
+    if patterns.len() != 1 || map.get("additionalProperties")? != false {
+        return None;
+    }
+    patterns.values().next()
 }
 
 fn resolve_references<'a>(root: &'a Value, schema: &'a Value) -> Option<&'a Value> {
