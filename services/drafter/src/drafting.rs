@@ -92,11 +92,16 @@ async fn draft(
     let settings = &model.settings;
     let id = execution.execution_id;
     let text = execution.text.as_deref().unwrap_or_default();
-    let actions = selection::relevant(text, usable_actions(api, id).await?, settings.max_actions);
+    let usable = usable_actions(api, id).await?.into_iter();
+    let (replies, others): (Vec<_>, _) = usable.partition(ActionSummary::is_thread_reply);
+    let mut actions = selection::relevant(text, others, settings.max_actions);
     if actions.is_empty() {
         return Ok(Some(
             "policy allows no action for this requester and text".to_owned(),
         ));
+    }
+    if execution.message.is_some() {
+        actions.extend(replies);
     }
     let mut prompt = Prompt::new(
         text,

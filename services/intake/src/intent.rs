@@ -1,6 +1,7 @@
 //! `controlPlane.intent.submit`: creates an execution from an intent.
 
 pub(crate) mod result;
+mod thread;
 
 use compiler::{input::one_finding, schema::findings::INVALID_VALUE};
 use contracts::{
@@ -60,13 +61,20 @@ pub(crate) async fn submit(
             format!("the credential belongs to workspace `{workspace}`: specify that workspace"),
         ));
     }
+    if input.message.is_some()
+        && let Some(id) = &input.actor_id
+    {
+        // A denial is final for a message, so the cached users must include one who was just added.
+        let principals = call.intake.authenticator.principals();
+        Box::pin(principals.find_local_confirmed(workspace, id, call.intake.host.now())).await?;
+    }
     let actor = call.resolve_actor(input.actor_id.as_ref())?;
     if input.text.len() > TEXT_BYTES_MAX {
         let message = format!("must be at most {TEXT_BYTES_MAX} bytes");
         return Err(one_finding("/text", INVALID_VALUE, message));
     }
     crate::masked::check_request(input.draft.as_ref(), input.metadata.as_ref())?;
-    let submission = Submission {
+    let mut submission = Submission {
         actor,
         channel_key: input.channel_key,
         text: input.text,
@@ -100,8 +108,18 @@ pub(crate) async fn submit(
                 value,
             );
             let existing = call.intake.load_if_exists(&call.execution(id)).await?;
+            if let Some(message) = &input.message {
+                Box::pin(thread::join(
+                    call,
+                    &mut submission,
+                    message,
+                    existing.state(),
+                ))
+                .await?;
+            }
             store(call, id, &submission, trace_id, Some(existing)).await
         }
+        (None, _) if input.message.is_some() => Err(Problem::of(Code::InvalidIdempotencyKey)),
         (None, Some(join)) => repeat::submit(call, &submission, trace_id, join, None).await,
         (None, None) => {
             let id = call.intake.host.ambient.execution_id();

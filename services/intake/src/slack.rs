@@ -5,13 +5,11 @@
 //! the delay and then of the outcome, so that even a crash loses no click unnoticed.
 //!
 //! * [`settings`]: the operator's file
-//! * [`signature`]: request verification
 //! * [`click`]: the payload, and replies to its user
 //! * [`vote`]: the checks and the command
 
 mod click;
 mod settings;
-mod signature;
 mod vote;
 
 use std::{
@@ -40,8 +38,6 @@ use tokio::{
 
 use self::{click::Click, settings::Settings};
 use crate::state::Intake;
-
-const PATH: &str = "/v1/slack/interactions";
 
 /// Slack includes the whole message, URL-encoded.
 const BODY_BYTES_MAX: usize = 256 * 1024;
@@ -92,7 +88,7 @@ pub(crate) fn routes(intake: &Arc<Intake>, file: Option<PathBuf>) -> anyhow::Res
         queues: Mutex::default(),
     };
     Ok(Router::new()
-        .route(PATH, post(receive))
+        .route(auth::slack::INTERACTIONS_PATH, post(receive))
         .with_state(Arc::new(endpoint)))
 }
 
@@ -145,7 +141,7 @@ impl Endpoint {
             tracing::error!(%error, "cannot verify requests from Slack");
             Problem::of(Code::Internal)
         })?;
-        signature::verify(
+        auth::slack::verify(
             &secrets,
             headers,
             &body,

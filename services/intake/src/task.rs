@@ -112,7 +112,8 @@ pub(crate) async fn open_subtask(
     check_name("/description", input.description.as_deref())?;
     let task_id = input.task_id;
     let not_found = || Rejection::NotFound(task_id).problem();
-    if task_id.is_implicit() {
+    // The token of a subtask could choose the `message` of its intents, and so the thread of their replies.
+    if task_id.is_implicit() || task_id.is_thread() {
         return Err(not_found());
     }
     let task = aggregate(call, task_id);

@@ -24,6 +24,7 @@ pub mod bootstrap;
 pub mod bridges;
 pub mod broker;
 pub mod broker_launch;
+pub mod channel_route;
 pub mod child;
 pub mod connections;
 pub mod directory;
@@ -107,6 +108,7 @@ pub struct LocalControlPlane {
     pub intakes: Vec<SocketAddr>,
     bridges: Vec<bridges::RunningBridge>,
     connections: Endpoint,
+    channels: channels::Endpoint,
     notifier: Notifier,
     /// Whether the `AWS_*` variables are the storage's credentials, which tools must not inherit.
     withholds_aws: bool,
@@ -295,7 +297,7 @@ async fn start_services(
             passwords: passwords.as_ref(),
             has_principal_users,
             notices: notices.as_deref(),
-            slack: settings.slack.as_deref(),
+            slack: project::approvals::prepare(directory, &settings)?.as_deref(),
             extra_instances: args.extra_instances,
             erase_at: settings.erase_at.as_deref(),
             erasure,
@@ -311,7 +313,9 @@ async fn start_services(
     let socket = (listener, encryption);
     let address = Address::new(&url, args.console_url.as_deref())?.with_configured_origins()?;
     let oauth = oauth::Server::open(directory, upstreams.token_client()?, address)?;
-    let codes = start_gateway(socket, upstreams, Arc::new(oauth), &connections, children);
+    let channels = channels::Endpoint::default();
+    let routes = channel_route::to(&channels).merge(connections.clone().routes());
+    let codes = start_gateway(socket, upstreams, Arc::new(oauth), routes, children);
 
     let context = Context {
         url,
@@ -342,6 +346,7 @@ async fn start_services(
         intakes: addresses.intakes,
         bridges,
         connections,
+        channels,
         notifier,
         withholds_aws: storage.as_ref().is_some_and(storage::uses_environment),
         metrics: addresses.all.into_iter().map(metrics_url).collect(),
@@ -353,13 +358,13 @@ fn start_gateway(
     (listener, tls): (TcpListener, Option<Arc<Tls>>),
     upstreams: gateway::Upstreams,
     oauth: Arc<oauth::Server>,
-    connections: &Endpoint,
+    routes: axum::Router,
     children: &mut Children,
 ) -> Codes {
     let codes = Codes::default();
     let mcp = McpEndpoint::new(Arc::clone(&oauth).authorization());
     children.start_task(|stop| {
-        let own = mcp.routes(stop.clone()).merge(connections.clone().routes());
+        let own = mcp.routes(stop.clone()).merge(routes);
         let own = own.merge(oauth.routes(stop.clone()));
         gateway::serve(codes.clone(), listener, tls, upstreams, own, stop)
     });

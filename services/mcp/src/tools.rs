@@ -63,7 +63,7 @@ pub async fn list(
 
 /// Converts an action to a tool. Returns `None` if the action represents a prompt or resources.
 pub fn tool(view: &View, action: &ActionSummary) -> Option<Tool> {
-    if action.runs_in_caller == Some(true) {
+    if action.runs_in_caller == Some(true) || action.is_thread_reply() {
         return None;
     }
     let mut tool = match &action.mcp {

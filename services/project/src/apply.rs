@@ -3,6 +3,8 @@
 //! Each step compares the wanted state with the actual one, so an interrupted run is finished by the next. What is
 //! removed goes first, and the policy is active before a new tool is, so no call is ever decided by the wrong rules.
 
+use std::collections::BTreeSet;
+
 use client::{api::Api, calls, failure::Failure};
 use contracts::{
     ids::{PrincipalId, SkillKey, SkillVersion},
@@ -240,6 +242,7 @@ impl<H: Host> Applier<'_, H> {
                 .workspace
                 .principal(id.as_str())
                 .filter(|it| it.revoked_at.is_none());
+            let grants = account.grants_after(existing.map_or(&BTreeSet::new(), |it| &it.grants));
             match existing {
                 _ if people.roster.revoked.contains(id) => {
                     self.host.warn(&format!(
@@ -247,14 +250,15 @@ impl<H: Host> Applier<'_, H> {
                     ));
                 }
                 None => {
-                    let input =
-                        json!({ "principalId": id, "type": account.kind, "roles": account.roles });
+                    let input = json!({ "principalId": id, "type": account.kind, "roles": account.roles, "grants": grants });
                     let output: TokenOutput =
                         self.admin.call(OperationName::PrincipalAdd, &input).await?;
                     self.host.save_token(id, Some(&output.token))?;
                 }
-                Some(existing) if roles_of(existing) != account.roles => {
-                    let input = json!({ "principalId": id, "roles": account.roles, "basedOn": existing.version });
+                Some(existing)
+                    if roles_of(existing) != account.roles || existing.grants != grants =>
+                {
+                    let input = json!({ "principalId": id, "roles": account.roles, "grants": grants, "basedOn": existing.version });
                     self.send(self.admin, OperationName::PrincipalChange, &input)
                         .await?;
                 }

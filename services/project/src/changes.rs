@@ -165,6 +165,20 @@ fn declared(project: &Project, workspace: &Workspace) -> Vec<Change> {
         (&earlier.schedules, &record.schedules),
         &file.schedules,
     ));
+    confirmed.extend(compare(
+        "channel",
+        (&earlier.channels, &record.channels),
+        &file.channels,
+    ));
+    let linked: BTreeSet<_> = file
+        .channels
+        .values()
+        .flat_map(|it| it.users.values())
+        .collect();
+    let unknown = linked
+        .into_iter()
+        .filter(|it| workspace.principal(it.as_str()).is_none());
+    confirmed.extend(unknown.map(|it| format!("! {it} becomes a new user")));
     if !file.rules.is_empty() {
         let console = ConsoleRules::of(&workspace.bundle).rules;
         let lost = console.iter().filter(|it| !file.rules.contains(it));

@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, path::PathBuf};
 use bridge::file::{Auth, Personal, Sessions, SignIn, Tls};
 pub use contracts::rule::{Budget, Rule, Text};
 use contracts::{
-    ids::{ActionName, DestinationName, PrincipalId, ScheduleId, SkillKey},
+    ids::{ActionName, ChannelName, DestinationName, PrincipalId, ScheduleId, SkillKey},
     manifest::{AmountPointer, DeclaredRisk, Effect},
     notice::Trigger,
     operations::several::Several,
@@ -51,6 +51,9 @@ pub struct ProjectFile {
     pub notifications: BTreeMap<DestinationName, Notification>,
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub schedules: BTreeMap<ScheduleId, Schedule>,
+    /// The chat apps and webhooks whose messages become requests.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub channels: BTreeMap<ChannelName, channels::settings::Settings>,
 }
 
 impl ProjectFile {
@@ -118,6 +121,16 @@ pub struct Tool {
     /// Corrections to what the source declares, by tool.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub overrides: BTreeMap<ActionName, Override>,
+    #[serde(skip)]
+    pub origin: Origin,
+}
+
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub enum Origin {
+    #[default]
+    File,
+    /// The tool that posts replies, which every project with channels has.
+    Channels,
 }
 
 /// A command with its arguments.

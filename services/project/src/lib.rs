@@ -5,6 +5,7 @@
 //! * [`lock`]: the pinned tools; [`loaded`]: both files together
 //! * [`tools`]: from a tool's entry to its manifests and its server
 //! * `rules`: the policies of the file, which the crate `rules` compiles; [`people`]: users, agents and teams
+//! * [`channels`]: what channels add to a project
 //! * [`workspace`]: the current state of a workspace; [`record`]: what the file manages in it
 //! * [`plan`]: the wanted state; [`changes`]: how it differs; [`report`]: what it decides for each tool
 //! * [`apply`]: makes the changes; [`suggest`]: proposes rules from past approvals
@@ -14,6 +15,7 @@
 pub mod apply;
 pub mod bundle_directory;
 pub mod changes;
+pub mod channels;
 pub mod clients;
 pub mod export;
 pub mod file;

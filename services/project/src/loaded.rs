@@ -29,7 +29,8 @@ impl Project {
     /// Reads the files, and checks everything that depends on neither the servers nor a workspace.
     pub fn load(path: &Path) -> Result<Self, Failure> {
         let source = Source::read(path)?;
-        let file = source.parse()?;
+        let mut file = source.parse()?;
+        crate::channels::add_implied(&mut file).map_err(|it| source.failure(&[it]))?;
         let directory = path.with_file_name(".");
         let root = directory.canonicalize();
         let root = root.with_context(|| format!("cannot resolve `{}`", directory.display()))?;
@@ -49,6 +50,7 @@ impl Project {
         };
         let entries = project.entries().filter_map(|it| it.validate().err());
         let problems: Vec<_> = entries
+            .chain(crate::channels::validate(&project.file))
             .chain(rules::compile::validate(
                 &project.file.rules,
                 &project.file.budgets,
@@ -73,6 +75,18 @@ impl Project {
             root: &self.root,
             pinned: self.lock.tools.get(name),
         })
+    }
+
+    /// Returns the channels with the values of their secrets.
+    pub fn channels(&self) -> Result<crate::channels::Channels, Failure> {
+        crate::channels::resolve(&self.file.channels, &self.root)
+            .map_err(|it| self.source.failure(&[it]))
+    }
+
+    /// Returns whether a workspace's policy was applied from a file with the same channels.
+    pub fn has_channels_of(&self, active: &Bundle) -> bool {
+        crate::record::Record::of(active).channels
+            == crate::plan::declared_record(&self.file).channels
     }
 
     /// Returns the tools whose actions are not known yet.
@@ -116,6 +130,12 @@ impl Project {
             .values()
             .flat_map(|it| [&it.openapi, &it.imported]);
         let mut paths: Vec<_> = documents.flatten().map(|it| self.root.join(it)).collect();
+        let secrets = self
+            .file
+            .channels
+            .values()
+            .flat_map(channels::settings::Settings::secret_files);
+        paths.extend(secrets.map(|it| self.root.join(it)));
         if let Some(directory) = &self.file.cedar {
             let directory = self.root.join(directory);
             let names = self.cedar.policies.keys().map(String::as_str);

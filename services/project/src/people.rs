@@ -7,7 +7,7 @@ use contracts::{
     ids::PrincipalId,
     pointer,
     principal::{PrincipalSource, effective_grants},
-    registry::Role,
+    registry::{Grant, Role},
 };
 use rules::people::{Roster, is_from_provider, roles_of};
 
@@ -23,6 +23,28 @@ use crate::{
 pub struct Account {
     pub kind: ActorType,
     pub roles: BTreeSet<Role>,
+    /// Only the principal of a channel has any.
+    pub grants: Vec<Grant>,
+}
+
+impl Account {
+    pub(crate) const fn new(kind: ActorType, roles: BTreeSet<Role>) -> Self {
+        Self {
+            kind,
+            roles,
+            grants: Vec::new(),
+        }
+    }
+
+    /// Returns the individual grants once the file is applied. It keeps those that it does not manage.
+    pub(crate) fn grants_after(&self, existing: &BTreeSet<String>) -> BTreeSet<String> {
+        let mut grants = existing.clone();
+        if self.kind == ActorType::Service {
+            grants.retain(|name| crate::channels::GRANTS.iter().all(|it| it.as_str() != name));
+        }
+        grants.extend(self.grants.iter().map(ToString::to_string));
+        grants
+    }
 }
 
 #[derive(Debug, Clone)]
@@ -41,7 +63,8 @@ impl People {
         let mut managed = BTreeMap::new();
         let mut problems = Vec::new();
         for (id, (at, account)) in declared(file) {
-            let is_listed = !at.starts_with("/teams");
+            let is_linked = at.starts_with("/channels") && account.kind == ActorType::User;
+            let is_listed = !at.starts_with("/teams") && !is_linked;
             let existing = workspace
                 .principal(id.as_str())
                 .filter(|it| it.revoked_at.is_none());
@@ -110,10 +133,7 @@ impl People {
 /// Returns everyone that the file mentions, each with the JSON pointer to their entry.
 fn declared(file: &ProjectFile) -> BTreeMap<PrincipalId, (String, Account)> {
     let mut declared = BTreeMap::new();
-    let user = |roles| Account {
-        kind: ActorType::User,
-        roles,
-    };
+    let user = |roles| Account::new(ActorType::User, roles);
     for (id, roles) in &file.people {
         let roles = roles
             .as_ref()
@@ -135,11 +155,9 @@ fn declared(file: &ProjectFile) -> BTreeMap<PrincipalId, (String, Account)> {
         }
     }
     for id in &file.agents {
-        let agent = Account {
-            kind: ActorType::Agent,
-            roles: [Role::Agent].into(),
-        };
+        let agent = Account::new(ActorType::Agent, [Role::Agent].into());
         declared.insert(id.clone(), ("/agents".to_owned(), agent));
     }
+    crate::channels::add_accounts(file, &mut declared);
     declared
 }

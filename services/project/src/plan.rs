@@ -68,6 +68,8 @@ impl Plan {
         )?;
         let tools: BTreeMap<_, _> = tools.into_iter().collect();
         let skills = known_skills(project, &tools, workspace, &earlier);
+        crate::channels::commands::check(&project.file, &skills, &tools, workspace)
+            .map_err(|it| vec![it])?;
         let people = People::of(&project.file, workspace, &earlier)?;
         let compiled = crate::rules::compile(project, &skills, &people.roster, workspace.location)?;
         let schedules = collect(
@@ -99,6 +101,7 @@ impl Plan {
         let warnings = secrets
             .chain(compiled.warnings.clone())
             .chain(report.bypasses)
+            .chain(crate::channels::commands::reply_warning(&project.file))
             .map(|it| project.source.describe(&it));
         let mut plan = Self {
             warnings: warnings
@@ -242,6 +245,22 @@ fn actions_of(manifest: &SkillManifest) -> Vec<Action> {
     actions.collect()
 }
 
+pub(crate) fn require_tool(call: &str, skills: &[Skill]) -> Result<(), String> {
+    let names = || {
+        skills
+            .iter()
+            .flat_map(|it| &it.actions)
+            .map(|it| it.tool.name())
+    };
+    if names().any(|it| it == call) || call.starts_with("core.") {
+        return Ok(());
+    }
+    Err(format!(
+        "unknown tool `{call}`: {}",
+        alternatives(call, names())
+    ))
+}
+
 fn schedule(project: &Project, id: &ScheduleId, skills: &[Skill]) -> Result<CreateInput, Problem> {
     let problem = |message: String| {
         Problem::new(
@@ -262,18 +281,7 @@ fn schedule(project: &Project, id: &ScheduleId, skills: &[Skill]) -> Result<Crea
     });
     let (field, value) = match (&schedule.call, &schedule.playbook) {
         (Some(call), None) => {
-            let names = || {
-                skills
-                    .iter()
-                    .flat_map(|it| &it.actions)
-                    .map(|it| it.tool.name())
-            };
-            if !names().any(|it| it == *call) && !call.starts_with("core.") {
-                return Err(problem(format!(
-                    "unknown tool `{call}`: {}",
-                    alternatives(call, names())
-                )));
-            }
+            require_tool(call, skills).map_err(problem)?;
             (
                 "draft",
                 json!({ "steps": [{ "id": "call", "uses": call, "with": schedule.with }] }),
@@ -328,6 +336,7 @@ pub(crate) fn declared_record(file: &ProjectFile) -> Record {
             tools: BTreeMap::new(),
             notifications: BTreeMap::new(),
             schedules: BTreeMap::new(),
+            channels: BTreeMap::new(),
             ..file.clone()
         },
         notifications: notifications
@@ -335,6 +344,11 @@ pub(crate) fn declared_record(file: &ProjectFile) -> Record {
             .collect(),
         schedules: schedules
             .map(|(id, it)| (id.clone(), facts_digest(it)))
+            .collect(),
+        channels: file
+            .channels
+            .iter()
+            .map(|(name, it)| (name.clone(), facts_digest(it)))
             .collect(),
         ..Record::default()
     }

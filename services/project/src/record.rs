@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use contracts::{
     bundle::Bundle,
     canonical::Digest,
-    ids::{DestinationName, PrincipalId, ScheduleId, SkillKey, SkillVersion},
+    ids::{ChannelName, DestinationName, PrincipalId, ScheduleId, SkillKey, SkillVersion},
 };
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
@@ -19,12 +19,14 @@ pub struct Record {
     /// The name of the file, unless it is the usual one.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub file: Option<String>,
-    /// The file, without its tools, notifications and schedules.
+    /// The file, without its tools, notifications, schedules and channels.
     pub declared: ProjectFile,
     pub tools: BTreeMap<SkillKey, RecordedTool>,
     pub principals: BTreeSet<PrincipalId>,
     pub notifications: BTreeMap<DestinationName, Digest>,
     pub schedules: BTreeMap<ScheduleId, Digest>,
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub channels: BTreeMap<ChannelName, Digest>,
     /// The JSON pointers to the parts of the bundle that come from rules, budgets and trial mode.
     pub generated: BTreeSet<String>,
     /// The JSON pointers to the parts that come from the Cedar directory.

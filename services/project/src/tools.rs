@@ -21,7 +21,7 @@ use contracts::{canonical::Digest, facts::facts_digest, ids::SkillKey, pointer};
 
 pub use self::command::{is_filesystem_server, join_words};
 use crate::{
-    file::{Text, Tool},
+    file::{Origin, Text, Tool},
     lock::Pinned,
     source::Problem,
     variables,
@@ -70,6 +70,7 @@ impl Entry<'_> {
             is_remote,
             tool.functions.is_some(),
             tool.imported.is_some(),
+            self.is_reply_tool(),
         ];
         if kinds.iter().filter(|it| **it).count() != 1 {
             return Err(self.problem(
@@ -189,11 +190,16 @@ impl Entry<'_> {
         digest
     }
 
+    pub fn is_reply_tool(&self) -> bool {
+        self.tool.origin == Origin::Channels
+    }
+
     pub fn is_pinned(&self) -> bool {
         match &self.tool.functions {
             Some(directory) => self.root.join(directory).join(FUNCTIONS_MANIFEST).exists(),
             None => {
                 self.tool.imported.is_some()
+                    || self.is_reply_tool()
                     || self
                         .pinned
                         .is_some_and(|it| it.source == self.source_digest())
@@ -203,6 +209,9 @@ impl Entry<'_> {
 
     /// Describes everything that the entry runs or connects to, as it is written, but without secrets.
     pub fn summary(&self) -> String {
+        if self.is_reply_tool() {
+            return "posts results in the threads of channels".to_owned();
+        }
         let mut tool = self.tool.clone();
         for (name, value) in tool
             .env

@@ -71,6 +71,14 @@ pub fn has_reference(text: &str) -> bool {
     Reference::find(text).is_some()
 }
 
+/// Converts a string that is one reference, without its value.
+pub fn reference(text: &str, root: &Path) -> Result<Setting, String> {
+    let reference = Reference::find(text).filter(|it| it.rest.is_empty());
+    reference
+        .ok_or("write one `${NAME}` or `${file:PATH}`")?
+        .setting(root)
+}
+
 /// Replaces every reference with its current value.
 pub fn expand(mut text: &str, root: &Path) -> Result<String, String> {
     let mut expanded = String::new();

@@ -15,6 +15,8 @@
 mod accounts;
 #[path = "project/changes.rs"]
 mod changes;
+#[path = "project/channels.rs"]
+mod channels;
 #[path = "project/clients.rs"]
 mod clients;
 #[path = "project/console.rs"]

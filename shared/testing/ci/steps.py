@@ -155,6 +155,8 @@ def end_to_end() -> list[Check]:
               "shared/docs/guides/adoption*", "shared/docs/guides/clients.md", "services/intake/src/*"),
         check("processes", f"{CHECK}/example_processes.py", "deploy/demo/processes/*", sdk, examples,
               "shared/docs/guides/processes.md", "shared/core/compiler/src/*"),
+        check("channels", f"{CHECK}/channel_stories.py", "*/check/channels/*", "services/channels/*", "*/channels.rs",
+              "*/thread.rs", "shared/runtime/auth/src/slack.rs"),
         check("slack", f"{CHECK}/slack_approvals.py", "*/check/slack/*", "*/check/tools.py", "services/notifier/src/*",
               "services/intake/src/slack*"),
         check("hook", f"{CHECK}/hook.py", "*/check/coding_agents/*", "*/check/tools.py", "*/src/commands/hook*"),

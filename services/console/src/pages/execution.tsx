@@ -139,6 +139,11 @@ function Heading({ record, summary, linked }: HeadingProps) {
             Part of a <a href={taskLink(record.taskId)}>task</a>
           </span>
         )}
+        {record.message?.url && (
+          <a href={record.message.url} target="_blank" rel="noreferrer">
+            Open the message
+          </a>
+        )}
         {record.schedule && (
           <span>
             From schedule <a href="/schedules">{record.schedule.id}</a>

@@ -1,9 +1,8 @@
 //! `bridge`: serves skills by calling existing tools.
 
-use std::{
-    fs,
-    path::{Path, PathBuf},
-};
+mod project_channels;
+
+use std::{fs, net::SocketAddr, path::PathBuf};
 
 use bridge::{
     file::{BridgeFile, BridgeFileError, Tools},
@@ -14,9 +13,13 @@ use client::{context::NatsTls, failure::Failure};
 use contracts::ids::WorkspaceId;
 use local::up::bridges::{READY, read};
 use ops::users::WORKER;
-use project::{loaded::Project, tools::skills::Server};
+use project::{
+    loaded::Project,
+    tools::{Entry, skills::Server},
+};
 use telemetry::logging::{self, LogFormat};
 use terminal::{screen::Screen, session::GlobalArgs, stop::Stop};
+use tokio_util::sync::CancellationToken;
 use worker::{Limits, Tls, Worker};
 
 use crate::arguments::ProjectArgs;
@@ -34,6 +37,9 @@ pub enum Command {
     Project {
         #[command(flatten)]
         project: ProjectArgs,
+        /// Also run its channels, at this address. Use this on one host only
+        #[arg(long, value_name = "ADDRESS")]
+        channels: Option<SocketAddr>,
         #[command(flatten)]
         connection: Box<ConnectionArgs>,
     },
@@ -81,10 +87,11 @@ pub async fn run(command: Command, global: &GlobalArgs) -> Result<(), Failure> {
         Command::Http(args) => (args, |tools| matches!(tools, Tools::Http(_))),
         Command::Project {
             project,
+            channels,
             connection,
         } => {
-            let files = project_bridges(&project.file, global.screen())?;
-            return serve(files, &connection.connection_settings(global)?).await;
+            let project = Project::load(&project.file)?;
+            return Box::pin(serve_project(&project, channels, &connection, global)).await;
         }
     };
     let mut files = Vec::new();
@@ -104,13 +111,45 @@ pub async fn run(command: Command, global: &GlobalArgs) -> Result<(), Failure> {
     serve(files, &settings).await
 }
 
-fn project_bridges(file: &Path, screen: Screen) -> Result<Vec<BridgeFile>, Failure> {
-    let project = Project::load(file)?;
+async fn serve_project(
+    project: &Project,
+    channels: Option<SocketAddr>,
+    connection: &ConnectionArgs,
+    global: &GlobalArgs,
+) -> Result<(), Failure> {
+    let files = project_bridges(project, global.screen())?;
+    let Some(address) = channels else {
+        if !project.file.channels.is_empty() {
+            global.screen().note(
+                "note",
+                "the channels are not running here: pass `--channels ADDRESS` on one host",
+            );
+        }
+        if files.is_empty() {
+            return Err(Failure::Usage(format!(
+                "`{}` has no MCP server or HTTP API",
+                project.source.path.display()
+            )));
+        }
+        return serve(files, &connection.connection_settings(global)?).await;
+    };
+    let settings = connection.connection_settings(global)?;
+    let channels = project_channels::serve(project, address, settings.connect().await?, global);
+    if files.is_empty() {
+        return channels.await;
+    }
+    // Calls that are running must finish even if the channels fail.
+    let stop = CancellationToken::new();
+    let channels = async {
+        let _stop_tools = stop.clone().drop_guard();
+        Ok(channels.await)
+    };
+    tokio::try_join!(channels, serve_until(files, &settings, &stop))?.0
+}
+
+fn project_bridges(project: &Project, screen: Screen) -> Result<Vec<BridgeFile>, Failure> {
     let mut files = Vec::new();
-    for entry in project
-        .entries()
-        .filter(|it| it.in_process_manifest().is_none())
-    {
+    for entry in project.entries().filter(Entry::has_server) {
         let server = entry.skills().and_then(|it| entry.server(&it));
         match server.map_err(|problem| project.source.failure(&[problem]))? {
             Server::Bridge(bridge) => files.push(bridge),
@@ -120,36 +159,28 @@ fn project_bridges(file: &Path, screen: Screen) -> Result<Vec<BridgeFile>, Failu
             ),
         }
     }
-    if files.is_empty() {
-        return Err(Failure::Usage(format!(
-            "`{}` has no MCP server or HTTP API",
-            file.display()
-        )));
-    }
     Ok(files)
 }
 
 async fn serve(files: Vec<BridgeFile>, settings: &ConnectionSettings) -> Result<(), Failure> {
+    let stop = Stop::on_signals()?;
+    serve_until(files, settings, &stop.graceful_token()).await
+}
+
+async fn serve_until(
+    files: Vec<BridgeFile>,
+    settings: &ConnectionSettings,
+    stop: &CancellationToken,
+) -> Result<(), Failure> {
     let bridge =
         Bridge::new(files).map_err(|error: BridgeFileError| Failure::Usage(error.to_string()))?;
     logging::start(LOG_FILTER, LogFormat::Text);
     tokio::spawn(rotate_credentials());
-    let stop = Stop::on_signals()?;
-    let ConnectionSettings {
-        url,
-        user,
-        password,
-        tls,
-        workspace,
-    } = settings;
-    let worker = Worker::connect_with(url, user, password, Limits::default(), tls.clone()).await;
-    let worker = worker.map_err(|error| {
-        Failure::unreachable("cannot reach the broker", anyhow::Error::new(error))
-    })?;
+    let worker = settings.connect().await?;
     let skills: Vec<String> = bridge.served_skills().collect();
     tracing::info!(skills = skills.join(", "), "{READY}");
     let served = bridge
-        .serve(&worker, workspace.as_str(), &stop.graceful_token())
+        .serve(&worker, settings.workspace.as_str(), stop)
         .await;
     served.map_err(|error| Failure::Other(anyhow::Error::new(error)))
 }
@@ -161,6 +192,21 @@ async fn rotate_credentials() {
             tracing::info!(files, "the credential store now needs only its first key");
         }
         Err(error) => tracing::warn!(%error, "cannot check the keys of the credential store"),
+    }
+}
+
+impl ConnectionSettings {
+    async fn connect(&self) -> Result<Worker, Failure> {
+        let worker = Worker::connect_with(
+            &self.url,
+            &self.user,
+            &self.password,
+            Limits::default(),
+            self.tls.clone(),
+        );
+        worker.await.map_err(|error| {
+            Failure::unreachable("cannot reach the broker", anyhow::Error::new(error))
+        })
     }
 }
 

@@ -47,6 +47,12 @@ struct Call {
     /// The host that the caller works for, such as a developer.
     #[serde(skip_serializing_if = "Option::is_none")]
     via: Option<PrincipalId>,
+    /// The text of a message that has no plan.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    message: Option<String>,
+    /// The link to the message that a channel received.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    message_url: Option<String>,
     /// Absent if the caller may not read them.
     arguments: Option<Value>,
     #[serde(flatten)]
@@ -128,6 +134,12 @@ async fn fetch_calls(api: &Api, id: ExecutionId) -> Result<Vec<Call>, Failure> {
             execution_id: id,
             caller: record.actor.as_ref().map(|it| it.id.clone()),
             via: record.actor.as_ref().and_then(|it| it.via.clone()),
+            message: if record.message.is_some() && summary.tool.is_none() {
+                record.text.clone()
+            } else {
+                None
+            },
+            message_url: record.message.as_ref().and_then(|it| it.url.clone()),
             arguments: values.and_then(|it| it.inputs.clone()),
             summary,
         }
@@ -166,6 +178,8 @@ impl Call {
             None => tool.clone(),
         }));
         details.extend(summary.account.iter().map(|it| format!("with {it}")));
+        details.extend(self.message.clone());
+        details.extend(self.message_url.iter().map(|it| format!("from {it}")));
         if is_complete {
             details.extend(summary.details.iter().flatten().cloned());
         }

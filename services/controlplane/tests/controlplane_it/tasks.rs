@@ -16,6 +16,8 @@ mod review;
 mod simulate;
 #[path = "tasks/standing.rs"]
 mod standing;
+#[path = "tasks/threads.rs"]
+mod threads;
 #[path = "tasks/waits.rs"]
 mod waits;
 

@@ -23,6 +23,8 @@ struct Document {
     response_origin: Option<String>,
     #[serde(default)]
     private: bool,
+    #[serde(default)]
+    relayed: bool,
 }
 
 #[derive(Deserialize)]
@@ -59,6 +61,8 @@ pub struct Settings {
     /// The Slack workspaces and Enterprise organizations from which clicks count.
     pub team_ids: Vec<String>,
     pub users: Users,
+    /// Whether `up` generated the file from a project. Its channels have verified each click, and a name is whoever has it now.
+    pub is_relayed: bool,
     /// The only server that receives replies.
     pub response_origin: Url,
     pub client: Client,
@@ -77,12 +81,8 @@ impl Settings {
             "the signing secret is empty"
         );
         for id in document.users.values().flat_map(BTreeMap::keys) {
-            let is_id = id.starts_with(['U', 'W'])
-                && id
-                    .chars()
-                    .all(|it| it.is_ascii_uppercase() || it.is_ascii_digit());
             ensure!(
-                is_id,
+                auth::slack::is_member_id(id),
                 "invalid Slack user ID `{id}`: use the member ID from the user's profile, such as `U012AB3CD`"
             );
         }
@@ -91,7 +91,7 @@ impl Settings {
             Teams::Several(ids) => ids,
         };
         ensure!(
-            !team_ids.is_empty(),
+            !team_ids.is_empty() || document.relayed,
             "`teamId` is empty: list a Slack workspace, such as `T012AB3CD`"
         );
         let origin = document
@@ -111,6 +111,7 @@ impl Settings {
             signing_secret_file,
             team_ids,
             users: document.users,
+            is_relayed: document.relayed,
             client: options.client(&response_origin)?,
             response_origin,
         })

@@ -56,7 +56,7 @@ async fn find_voter(
     let user = &click.user;
     let workspace = &click.target.workspace;
     let denied = |reason: String| Problem::new(Code::Forbidden, reason);
-    if !click.teams.iter().any(|it| settings.team_ids.contains(it)) {
+    if !settings.is_relayed && !click.teams.iter().any(|it| settings.team_ids.contains(it)) {
         return Err(denied(format!(
             "this Slack workspace is not allowed: an operator must add `{}` to `teamId` in the Slack file",
             click.teams.join("` or `")
@@ -84,7 +84,7 @@ async fn find_voter(
             "the user `{id}` does not exist, was revoked, or has no valid token"
         ))
     })?;
-    if voter.actor.name_since != name_since {
+    if !settings.is_relayed && voter.actor.name_since != name_since {
         let expected = voter.actor.name_since.map_or_else(
             || json!(id),
             |it| json!({ "principal": id, "nameSince": it }),
@@ -142,11 +142,26 @@ async fn vote(call: &Call<'_>, click: &Click, is_retry: bool) -> Result<(), Prob
             )
         })?;
     if is_approval {
+        check_sender(call, execution, click)?;
         check_approval(call, execution, block).await?;
     }
     dispatch_command(call, call.operation, input)
         .await
         .map(drop)
+}
+
+/// One person with two names could approve their own request.
+fn check_sender(call: &Call<'_>, execution: &ExecutionState, click: &Click) -> Result<(), Problem> {
+    let requester = &execution.requester().id;
+    let voter = &call.actor().id;
+    let message = domain::task::thread::source_message(&execution.intent);
+    if requester != voter && message.is_some_and(|it| it.sender == click.user) {
+        let detail = format!(
+            "you made this request as `{requester}`, so you cannot approve it as `{voter}`"
+        );
+        return Err(Problem::new(Code::Forbidden, detail));
+    }
+    Ok(())
 }
 
 /// Checks what may have changed since the message was last updated.

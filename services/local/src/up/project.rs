@@ -4,9 +4,12 @@
 //! * [`prepared`]: everything that an edit needs, checked before anything changes
 //! * `confirmation`: asks a person before an edit loosens anything; `answer`: reads their answer in the terminal
 //! * [`host`]: the local key and tokens; `relocation`: a project that has moved in a restore
+//! * `channels`: runs the project's channels; `approvals`: their votes
 //! * `watch`: detects edits; [`status`]: the outcome of the last one
 
 mod answer;
+pub(super) mod approvals;
+mod channels;
 mod confirmation;
 pub mod host;
 pub mod pinning;
@@ -14,7 +17,7 @@ pub mod prepared;
 pub(super) mod relocation;
 pub mod sign_in;
 pub mod status;
-mod watch;
+pub mod watch;
 
 use std::{
     convert::Infallible,
@@ -38,6 +41,7 @@ use project::{
 use terminal::screen::Screen;
 
 use self::{
+    channels::LocalChannels,
     confirmation::{Confirmations, Decision},
     host::LocalHost,
     prepared::Prepared,
@@ -139,6 +143,7 @@ pub struct Reloader<'a> {
     submitter: Api,
     confirmations: Confirmations,
     servers: Servers<'a>,
+    channels: LocalChannels<'a>,
     connections: Endpoint,
     watch: Watch,
     notifier: super::Notifier,
@@ -166,6 +171,7 @@ impl<'a> Reloader<'a> {
             submitter: api(Role::Submitter)?,
             confirmations: Confirmations::new(api(Role::Submitter)?, api(Role::Approver)?, screen),
             servers: Servers::of_project(directory, children.new_group(), plane),
+            channels: LocalChannels::new(directory, plane.channels.clone(), screen),
             connections: plane.connections.clone(),
             watch: startup.watch.clone(),
             notifier: plane.notifier,
@@ -177,6 +183,7 @@ impl<'a> Reloader<'a> {
     /// Applies the file unless it needs a confirmation. Otherwise, the tools of its last version are served.
     pub async fn start(&mut self, startup: Startup) -> Option<Plan> {
         let plan = self.reload(startup.checked, startup.consent).await;
+        self.channels.start_saved().await;
         self.servers.start_saved().await;
         plan
     }
@@ -202,8 +209,9 @@ impl<'a> Reloader<'a> {
         }
     }
 
-    pub async fn stop(self) {
+    pub async fn stop(mut self) {
         status::clear(self.directory);
+        self.channels.stop().await;
         self.servers.stop().await;
     }
 
@@ -254,6 +262,7 @@ impl<'a> Reloader<'a> {
         self.confirmations.withdraw().await?;
         let mut project = checked.map_or_else(|| Project::load(&self.file), Ok)?;
         self.watch.set_referenced(project.referenced_paths());
+        self.channels.unlink_removed(&project).await?;
         let mut workspace = self.workspace().await?;
         let mut is_listed = false;
         if project.unpinned().next().is_some() {
@@ -351,7 +360,9 @@ impl<'a> Reloader<'a> {
                 "notifications are sent only after a restart of `up`",
             );
         }
-        prepared::save_destinations(self.directory, &prepared.destinations)?;
+        let mut destinations = prepared.destinations.clone();
+        approvals::add_destinations(&mut destinations, project, &self.admin.workspace)?;
+        prepared::save_destinations(self.directory, &destinations)?;
         // Meanwhile, calls wait for a worker, and do not reach the server of another version.
         self.servers.stop_replaced(&prepared.servers).await;
         let host = LocalHost {
@@ -370,10 +381,12 @@ impl<'a> Reloader<'a> {
         let result = applier
             .run()
             .await
-            .and_then(|()| self.servers.save(&prepared.servers));
+            .and_then(|()| self.servers.save(&prepared.servers))
+            .and_then(|()| self.channels.save(project));
         // A tool in the file replaces a connection with the same name.
         let names = self.servers.saved().keys().cloned().collect();
         self.connections.release(names).await;
+        self.channels.start_saved().await;
         self.servers.start_saved().await;
         result
     }

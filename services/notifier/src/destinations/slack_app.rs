@@ -8,7 +8,7 @@ use std::{
 use contracts::ids::WorkspaceId;
 use outbound::{
     Tls,
-    secret::{self, Setting},
+    secret::{SecretFile, Setting},
 };
 use schemars::JsonSchema;
 use serde::Deserialize;
@@ -21,7 +21,9 @@ use super::Endpoint;
 #[schemars(rename = "SlackApp")]
 pub(super) struct Settings {
     /// A file that contains the bot token, which needs the scope `chat:write`.
-    token_file: PathBuf,
+    token_file: Option<PathBuf>,
+    /// An alternative to `tokenFile`, such as `{"variable": "SLACK_BOT_TOKEN"}`.
+    token: Option<Setting>,
     /// The channel's ID, such as `C012AB3CD`.
     channel: String,
     /// The workspaces whose inputs the channel's members may read. Messages from others have no inputs or buttons.
@@ -37,15 +39,23 @@ pub(super) struct Settings {
 
 pub struct SlackApp {
     pub api: Endpoint,
-    pub token_file: PathBuf,
+    pub token: Setting,
     pub channel: String,
     pub workspaces: BTreeSet<WorkspaceId>,
 }
 
 impl SlackApp {
     pub(super) fn new(settings: Settings, directory: &Path) -> Result<Self, String> {
-        let token_file = directory.join(settings.token_file);
-        secret::read(&token_file).map_err(|error| error.to_string())?;
+        let mut token = match (settings.token_file, settings.token) {
+            (Some(file), None) => Setting::File(SecretFile {
+                file,
+                prefix: String::new(),
+            }),
+            (None, Some(token @ (Setting::File(_) | Setting::Variable(_)))) => token,
+            _ => return Err("set either `tokenFile`, or `token` with a `variable`".to_owned()),
+        };
+        token.resolve_path(directory);
+        token.read_value().map_err(|error| error.to_string())?;
         let url = settings
             .api_url
             .as_deref()
@@ -53,7 +63,7 @@ impl SlackApp {
         let url = Setting::Text(format!("{}/", url.trim_end_matches('/')));
         Ok(Self {
             api: Endpoint::new(url, settings.tls, settings.private, directory)?,
-            token_file,
+            token,
             channel: settings.channel,
             workspaces: settings.workspaces,
         })

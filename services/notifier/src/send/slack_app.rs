@@ -47,7 +47,9 @@ pub async fn send(
     notice: &Notice,
     posted: Option<&PostedMessage>,
 ) -> Result<Option<PostedMessage>, SendError> {
-    let token = outbound::secret::read(&app.token_file)
+    let token = app
+        .token
+        .read_value()
         .map_err(|error| SendError::Settings(error.into()))?;
     let text = neutralize_markup(&notice.title);
     let blocks = slack_blocks::of(notice);

@@ -7,7 +7,7 @@ use std::{
 };
 
 use bridge::store::{self, Store};
-use contracts::{manifest::Effect, visible::ValueType};
+use contracts::{manifest::Effect, operations::intent::REPLY_ACTION, visible::ValueType};
 use rules::{
     arguments::{Argument, field_names},
     cedar::{AUTOMATICALLY, Policy, WITH_APPROVAL, any, literal, set},
@@ -114,6 +114,9 @@ impl Protections<'_, '_> {
         if self.compiler.context.location == Location::Local {
             self.add_confirmation();
         }
+        if !self.project.file.channels.is_empty() {
+            self.add_public_replies();
+        }
     }
 
     /// Returns the paths of the credential store and its key that are in a tool's directories, with and without symbolic links.
@@ -181,6 +184,31 @@ impl Protections<'_, '_> {
             action: AUTOMATICALLY,
             resource: "resource".to_owned(),
             when: vec![format!("context has inputs.{input} && {test}")],
+            unless: Vec::new(),
+        };
+        self.compiler.add(&policy, None);
+    }
+
+    /// Most tools do not label their results as private. Trial mode would skip an approval below high risk.
+    fn add_public_replies(&mut self) {
+        let risk = if self.project.file.trial.is_some() {
+            "high"
+        } else {
+            "medium"
+        };
+        let policy = Policy {
+            id: format!("{PROTECTION_PREFIX}public-replies"),
+            annotations: vec![
+                ("reason", "this publishes the result in a public issue or chat, where outsiders can read it".to_owned()),
+                ("risk", risk.to_owned()),
+            ],
+            is_permit: false,
+            action: AUTOMATICALLY,
+            resource: format!("resource == SkillAction::{}", literal(REPLY_ACTION)),
+            when: vec![format!(
+                "context has channel && context.channel like \"*{}\"",
+                channels::PUBLIC_SUFFIX
+            )],
             unless: Vec::new(),
         };
         self.compiler.add(&policy, None);

@@ -65,6 +65,9 @@ impl Entry<'_> {
         if !self.is_pinned() {
             return Err(self.problem("", "its tools are not pinned yet: run `controlplane check`"));
         }
+        if self.is_reply_tool() {
+            return Ok(self.versioned(channels::reply::manifest()));
+        }
         if let Some(directory) = &self.tool.functions {
             return self.of_manifest("functions", &directory.join(FUNCTIONS_MANIFEST));
         }
@@ -180,7 +183,7 @@ impl Entry<'_> {
 
     fn of_manifest(&self, field: &str, file: &Path) -> Result<Skills, Problem> {
         let manifest = read_manifest(&self.root.join(file));
-        let mut manifest = manifest.map_err(|failure| self.problem(field, failure))?;
+        let manifest = manifest.map_err(|failure| self.problem(field, failure))?;
         let key = &manifest.skill.key;
         if key != self.name.as_str() {
             return Err(self.problem(
@@ -188,21 +191,29 @@ impl Entry<'_> {
                 format!("the code declares the name `{key}`: use it here too"),
             ));
         }
+        Ok(self.versioned(manifest))
+    }
+
+    fn versioned(&self, mut manifest: SkillManifest) -> Skills {
         let content = facts_digest(&(self.digest(), &manifest.metadata, &manifest.artifact));
         let version = identity(self.name, content).version;
         manifest.skill.version = version.to_string();
-        Ok(Skills {
+        Skills {
             version,
             manifests: vec![manifest],
             bridge: None,
-        })
+        }
+    }
+
+    pub fn has_server(&self) -> bool {
+        self.in_process_manifest().is_none() && !self.is_reply_tool()
     }
 
     /// Resolves the entry's variables, and checks that a bridge could start with them.
     pub fn server(&self, skills: &Skills) -> Result<Server, Problem> {
         assert!(
-            self.in_process_manifest().is_none(),
-            "in-process tools have no server"
+            self.has_server(),
+            "in-process tools and replies have no server"
         );
         let Some(mut file) = skills.bridge.clone() else {
             let directory = self.tool.functions.clone().unwrap_or_default();

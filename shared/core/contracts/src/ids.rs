@@ -229,6 +229,9 @@ text_id! {
     /// The name of a notification destination, chosen by the operator.
     DestinationName("a valid destination name: use 1 to 63 characters from `a-z`, `0-9` and `-`", 63, "^[a-z0-9-]+$")
         |text| text.bytes().all(|b| matches!(b, b'a'..=b'z' | b'0'..=b'9' | b'-'));
+    /// The name of a channel in the project file.
+    ChannelName("a valid channel name: use 1 to 32 characters from `a-z`, `0-9` and `-`", 32, "^[a-z0-9-]+$")
+        |text| text.bytes().all(|b| matches!(b, b'a'..=b'z' | b'0'..=b'9' | b'-'));
     /// The name of a legal hold, such as a case number.
     LegalHoldName("a valid legal hold name: use 1 to 63 characters from `a-z`, `0-9` and `-`", 63, "^[a-z0-9-]+$")
         |text| text.bytes().all(|b| matches!(b, b'a'..=b'z' | b'0'..=b'9' | b'-'));

@@ -475,6 +475,11 @@ impl TaskId {
     pub fn is_implicit(self) -> bool {
         self.uuid().get_version_num() == 5
     }
+
+    /// Returns whether the ID was derived from the thread of a message.
+    pub fn is_thread(self) -> bool {
+        self.uuid().get_version_num() == 8
+    }
 }
 
 impl TaskSettings {

@@ -131,6 +131,7 @@ pub fn record(known: &ExecutionState) -> ExecutionRecord {
         text: Some(intent.text.clone()),
         actor: Some(intent.actor.clone()),
         channel_key: intent.channel_key.clone(),
+        message: crate::task::thread::source_message(intent),
         start: Some(intent.start),
         mode: Some(mode(known)),
         deadline_at: intent.deadline_at,

@@ -16,6 +16,7 @@
 //! * `result`: the event that records the result of a call
 //! * [`scope`], `standing`: what a standing approval covers
 //! * [`targets`]: the checks of a call as a whole
+//! * [`thread`]: the tasks of the messages from a channel
 //! * [`values`]: how values are compared
 //! * [`view`]: the read view
 //! * `words`: splits prose into words and addresses
@@ -35,6 +36,7 @@ pub mod scope;
 mod sites;
 mod standing;
 pub mod targets;
+pub mod thread;
 pub mod values;
 pub mod view;
 mod words;

@@ -113,11 +113,7 @@ where
     tokio::spawn(async move { signal_state.shut_down_on_signal(signals, grace).await });
     shutdown::drain_on_signal(Arc::clone(&host))?;
     let requests_ended = CancellationToken::new();
-    let access_log = tokio::spawn({
-        let host = Arc::clone(&host);
-        let stop = requests_ended.clone();
-        async move { access::write(&host, access::Limits::default(), stop.cancelled()).await }
-    });
+    let access_log = tokio::spawn(write_access_log(Arc::clone(&host), requests_ended.clone()));
     let listen = config.listen;
     let address_file = config.address_file.clone();
     let Work { routes, mut task } = work(Arc::clone(&host), config).await?;
@@ -175,6 +171,10 @@ where
         Some(reason) => anyhow::bail!("{reason}"),
         None => task_result,
     }
+}
+
+async fn write_access_log(host: Arc<Host>, stop: CancellationToken) {
+    access::write(&host, access::Limits::default(), stop.cancelled()).await;
 }
 
 /// Loads the TLS certificate for incoming connections. A service that accepts credentials fails to start if it

@@ -1523,6 +1523,12 @@ export interface LaneState {
     pendingApprovalCount?: number;
     recommendedNextLane?: string;
 }
+/** The message that an intent came from. */
+export interface SourceMessage {
+    sender: string;
+    thread: string;
+    url?: string;
+}
 /** The execution mode of a run. */
 export type Mode = "autonomous" | "assist" | "observe";
 /** An active pause. */
@@ -1726,6 +1732,7 @@ export interface ExecutionRecord {
     mayHaveBeenDone?: string[];
     /** Whether the execution can be retried. Present if it failed. */
     mayRetry?: boolean;
+    message?: SourceMessage;
     mode?: Mode;
     /** The steps that have side effects but no compensation, in a plan that compensates other steps. */
     notUndone?: string[];
@@ -2370,6 +2377,16 @@ export interface IncidentResolveOutput {
 }
 /** When a request returns the execution of an earlier identical request instead of creating a new one. */
 export type Join = "always" | "if_approval_required" | "if_not_started";
+export interface MessageInput {
+    /** The words that the task trusts, as in `task.open`. Empty for an unknown sender. */
+    request: string;
+    /** The provider's ID for the sender, in up to 128 characters. */
+    sender: string;
+    /** Identifies the conversation, in up to 256 characters. */
+    thread: string;
+    /** An `https:` link to the message, of up to 2,048 characters. */
+    url?: string;
+}
 /** `controlPlane.intent.submit`: Submits an intent, which creates an execution. */
 export interface IntentSubmitInput {
     /**
@@ -2389,6 +2406,11 @@ export interface IntentSubmitInput {
      * compared. Ignored if the request has an idempotency key.
      */
     join?: Join;
+    /**
+     * The message that the intent comes from. One sender's messages in a thread share a task, which this opens if
+     * necessary. Requires the `task.open` grant and an idempotency key.
+     */
+    message?: MessageInput;
     /** Additional data. Set `playbook` and `params` to use a playbook of an installed skill. */
     metadata?: Record<string, unknown>;
     mode?: Mode;

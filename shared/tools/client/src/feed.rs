@@ -100,7 +100,8 @@ pub struct Feed<'a> {
     reconnects_max: Option<u32>,
     response: Option<reqwest::Response>,
     buffer: Vec<u8>,
-    ready: VecDeque<Item>,
+    /// The items that have been read, each with the feed's position before it.
+    ready: VecDeque<(Option<String>, Item)>,
     last_event_id: Option<String>,
     reconnects: u32,
     /// True once the feed has connected. After that, transient failures cause a reconnect instead of an error.
@@ -183,7 +184,7 @@ impl<'a> Feed<'a> {
     /// Waits for the next event or progress report.
     pub async fn next_item(&mut self) -> Result<Option<Item>, Failure> {
         loop {
-            if let Some(item) = self.ready.pop_front() {
+            if let Some((_, item)) = self.ready.pop_front() {
                 let Item::Event(event) = &item else {
                     return Ok(Some(item));
                 };
@@ -211,9 +212,10 @@ impl<'a> Feed<'a> {
         }
     }
 
-    /// Returns the log position of the last event.
+    /// Returns the log position from which to resume after the last returned event.
     pub fn position(&self) -> Option<Positions> {
-        self.last_event_id.as_deref()?.parse().ok()
+        let id = self.ready.front().map_or(&self.last_event_id, |it| &it.0);
+        id.as_deref()?.parse().ok()
     }
 
     async fn read(&mut self) -> Result<(), Failure> {
@@ -278,10 +280,11 @@ impl<'a> Feed<'a> {
         while let Some(end) = self.buffer.windows(2).position(|pair| pair == b"\n\n") {
             let block: Vec<u8> = self.buffer.drain(..end + 2).collect();
             let (id, event) = parse(&String::from_utf8_lossy(&block))?;
+            self.ready
+                .extend(event.map(|it| (self.last_event_id.clone(), it)));
             if id.is_some() {
                 self.last_event_id = id;
             }
-            self.ready.extend(event);
         }
         if self.buffer.len() > BLOCK_BYTES_MAX {
             let cause = format!("an event exceeds the limit of {BLOCK_BYTES_MAX} bytes");

@@ -82,6 +82,9 @@ pub fn render_execution(screen: Screen, record: &ExecutionRecord) -> String {
             format!("{}{}", actor.id, channel.unwrap_or_default()),
         );
     }
+    if let Some(url) = record.message.as_ref().and_then(|it| it.url.as_deref()) {
+        add_line("message", sanitize_text(url));
+    }
     if let Some(Occurrence { id, at, .. }) = &record.schedule {
         add_line("schedule", format!("{id}, due at {at}"));
     }

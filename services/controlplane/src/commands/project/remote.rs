@@ -179,6 +179,8 @@ pub async fn apply(args: Apply, global: &GlobalArgs) -> Result<(), Failure> {
     screen.print_result(&json!({ "applied": true, "position": position }), || {
         let next = if plan.tools.is_empty() {
             ""
+        } else if !project.file.channels.is_empty() {
+            ": on one host that can reach the broker, serve it with `controlplane bridge project --channels ADDRESS`"
         } else {
             ": on a host that can reach the broker, serve its MCP servers and APIs with `controlplane bridge project`"
         };

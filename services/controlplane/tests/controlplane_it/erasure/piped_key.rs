@@ -66,7 +66,7 @@ async fn a_piped_key_supports_erasure_rotation_and_restores() {
         restore(source, &data_in(restored.path()), &options).exits(0);
         key("2");
         let copy = World::up_in(restored).await;
-        copy.type_in(&["--json", "trace", "get", &kept])
+        copy.type_in(&["--json", "execution", "get", &kept])
             .stdout_has(KEPT);
         copy.replays_without_differences();
     }

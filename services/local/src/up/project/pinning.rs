@@ -27,7 +27,10 @@ pub async fn pin(project: &mut Project, which: Which, screen: Screen) -> Result<
     let entries = project.entries().filter(|it| {
         // `skill dev` keeps the manifest of a function project current.
         !it.is_pinned()
-            || (which == Which::All && it.tool.functions.is_none() && it.tool.imported.is_none())
+            || (which == Which::All
+                && it.has_server()
+                && it.tool.functions.is_none()
+                && it.tool.imported.is_none())
     });
     let names: Vec<SkillKey> = entries.map(|it| it.name.clone()).collect();
     let mut is_written = false;

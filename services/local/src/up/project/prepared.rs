@@ -8,7 +8,8 @@ use contracts::{ids::SkillKey, pointer};
 use journal::format_error_chain;
 use notifier::destinations::{Destinations, InvalidFile};
 use project::{
-    loaded::Project, plan::Plan, source::Problem, tools::skills::Server, workspace::Workspace,
+    channels::with_approvals, loaded::Project, plan::Plan, source::Problem, tools::skills::Server,
+    workspace::Workspace,
 };
 use serde_json::{Map, Value, json};
 
@@ -39,10 +40,11 @@ impl Prepared {
 
 /// Fails if a variable, a secret or a directory is missing.
 pub fn servers(project: &Project, plan: &Plan) -> Result<BTreeMap<SkillKey, Server>, Failure> {
+    project.channels()?;
     let mut servers = BTreeMap::new();
     let mut problems = Vec::new();
     for (entry, skills) in project.entries().zip(plan.tools.values()) {
-        if entry.in_process_manifest().is_some() {
+        if !entry.has_server() {
             continue;
         }
         match entry.server(skills) {
@@ -80,7 +82,12 @@ pub fn destinations(
         resolve_files(&mut destination, &project.root);
         let result = match (notification.destination.is_empty(), has_own_destinations) {
             (true, true) => continue,
-            (true, false) if checked == Checked::Fields => continue,
+            (true, false)
+                if checked == Checked::Fields
+                    || with_approvals(&project.file.channels).any(|it| it.0 == *name) =>
+            {
+                continue;
+            }
             (true, false) => Err("set `kind` and the other fields of its destination".to_owned()),
             (false, true) => Err(
                 "`--notices` defines the destinations: keep only `on`, or pass `--notices off`"

@@ -56,6 +56,7 @@ impl Watch {
     }
 
     /// Returns a watch that ignores the lock file, which this process writes while it pins tools.
+    #[must_use]
     pub fn without_lock(&self) -> Self {
         let mut watch = self.clone();
         watch.seen.remove(&lock_path(&self.file));

@@ -108,3 +108,11 @@ impl MoneyInput {
             .collect()
     }
 }
+
+impl ActionSummary {
+    /// Returns whether the action works only for an intent from a channel. The label excludes a user's own tool of that name.
+    pub fn is_thread_reply(&self) -> bool {
+        self.uses == super::intent::REPLY_ACTION
+            && self.labels.iter().any(|it| it == "store:channel")
+    }
+}

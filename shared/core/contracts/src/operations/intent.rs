@@ -14,6 +14,12 @@ use crate::{
 /// The ID of the only step of an intent that calls a single action.
 pub const CALL_STEP: &str = "call";
 
+/// The action that posts a result in the thread of an intent's message.
+pub const REPLY_ACTION: &str = "channel/reply";
+
+/// The field of `metadata` that stores an intent's [`SourceMessage`].
+pub const MESSAGE_FIELD: &str = "message";
+
 /// The channel of the intents that request confirmation of an edit to the project file.
 pub const CONFIRMATION_CHANNEL: &str = "project";
 
@@ -68,6 +74,34 @@ message! {
         /// it is busy, or if the caller cannot read the execution.
         #[schemars(extend("maximum" = WAIT_MS_MAX))]
         wait_ms: u64,
+        /// The message that the intent comes from. One sender's messages in a thread share a task, which this opens if
+        /// necessary. Requires the `task.open` grant and an idempotency key.
+        message: MessageInput,
+    }
+
+    input MessageInput {
+        /// Identifies the conversation, in up to 256 characters.
+        #[schemars(extend("x-pii" = true))]
+        thread: String,
+        /// The provider's ID for the sender, in up to 128 characters.
+        #[schemars(extend("x-pii" = true))]
+        sender: String,
+        /// The words that the task trusts, as in `task.open`. Empty for an unknown sender.
+        #[schemars(extend("x-pii" = true))]
+        request: String,
+    }, optional {
+        /// An `https:` link to the message, of up to 2,048 characters.
+        url: String,
+    }
+
+    /// The message that an intent came from.
+    output SourceMessage {
+        #[schemars(extend("x-pii" = true))]
+        thread: String,
+        #[schemars(extend("x-pii" = true))]
+        sender: String,
+    }, optional {
+        url: String,
     }
 
     output SubmitOutput {

@@ -60,7 +60,9 @@ impl Task {
     /// Returns whether untrusted content may have influenced the inputs of a call.
     pub(super) fn is_influenced(&self, call: &Call) -> bool {
         let mut reads = self.summary.reads.iter();
+        // A stranger or a webhook can supply the inputs in a thread.
         call.task_id.is_implicit()
+            || call.task_id.is_thread()
             || reads.any(|it| it.label == DataLabel::Untrusted && !call.precedes(it))
     }
 

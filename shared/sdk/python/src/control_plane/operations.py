@@ -1699,6 +1699,14 @@ class LaneState(TypedDict):
     pendingApprovalCount: NotRequired[int]
     recommendedNextLane: NotRequired[str]
 
+
+class SourceMessage(TypedDict):
+    """The message that an intent came from."""
+
+    sender: str
+    thread: str
+    url: NotRequired[str]
+
 # The execution mode of a run.
 Mode = Literal["autonomous", "assist", "observe"]
 
@@ -1920,6 +1928,7 @@ class ExecutionRecord(TypedDict):
     mayHaveBeenDone: NotRequired[list[str]]
     # Whether the execution can be retried. Present if it failed.
     mayRetry: NotRequired[bool]
+    message: NotRequired[SourceMessage]
     mode: NotRequired[Mode]
     # The steps that have side effects but no compensation, in a plan that compensates other steps.
     notUndone: NotRequired[list[str]]
@@ -2572,6 +2581,17 @@ class IncidentResolveOutput(TypedDict):
 Join = Literal["always", "if_approval_required", "if_not_started"]
 
 
+class MessageInput(TypedDict):
+    # The words that the task trusts, as in `task.open`. Empty for an unknown sender.
+    request: str
+    # The provider's ID for the sender, in up to 128 characters.
+    sender: str
+    # Identifies the conversation, in up to 256 characters.
+    thread: str
+    # An `https:` link to the message, of up to 2,048 characters.
+    url: NotRequired[str]
+
+
 class IntentSubmitInput(TypedDict):
     """`controlPlane.intent.submit`: Submits an intent, which creates an execution."""
 
@@ -2588,6 +2608,9 @@ class IntentSubmitInput(TypedDict):
     # finishes unless its result was collected with `execution.caller.report`. If a `draft` is specified, `text` is not
     # compared. Ignored if the request has an idempotency key.
     join: NotRequired[Join]
+    # The message that the intent comes from. One sender's messages in a thread share a task, which this opens if
+    # necessary. Requires the `task.open` grant and an idempotency key.
+    message: NotRequired[MessageInput]
     # Additional data. Set `playbook` and `params` to use a playbook of an installed skill.
     metadata: NotRequired[dict[str, Any]]
     mode: NotRequired[Mode]

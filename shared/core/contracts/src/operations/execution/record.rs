@@ -43,6 +43,7 @@ message! {
         /// The requester.
         actor: Actor,
         channel_key: String,
+        message: crate::operations::intent::SourceMessage,
         start: Start,
         mode: Mode,
         deadline_at: Timestamp,

@@ -24,9 +24,9 @@ operations! {
             large_values: Some(&["draft", "steps", "*", "with"]),
             accepts_idempotency_key: true,
             capability: CORE,
-            pii: &["text"],
+            pii: &["text", "message/request", "message/sender", "message/thread"],
             output_pii: &[
-                "result/execution/text", "result/execution/comments/*/text", "result/values/*/inputs",
+                "result/execution/text", "result/execution/message/sender", "result/execution/message/thread", "result/execution/comments/*/text", "result/values/*/inputs",
                 "result/values/*/output", "result/values/*/native", "result/values/*/questions", "result/values/*/deviations",
                 "result/summary/title", "result/summary/target", "result/calls/*/title", "result/calls/*/target",
                 "result/summary/question", "result/summary/endUser",
@@ -38,6 +38,7 @@ operations! {
                 Code::IdempotencyConflict,
                 Code::ExecutionCorrupt,
                 Code::Erased,
+                Code::TaskEnded,
             ],
             emits: &[EventName::IntentReceived],
             example: || json!({

@@ -1,0 +1,155 @@
+//! Identifies a message's sender, and selects its command. Success means that the provider may forget the message.
+
+use std::sync::Arc;
+
+use contracts::problem::Problem;
+use serde_json::Value;
+
+use crate::{
+    channel::{Channel, MESSAGES_PER_SENDER_MAX},
+    intent::{Selection, Sender},
+    providers::{Message, Received, Reply},
+};
+
+impl Channel {
+    /// Returns the body of the response.
+    pub(crate) async fn accept(self: &Arc<Self>, received: Received) -> Result<String, Problem> {
+        let messages = match received {
+            Received::Challenge(response) => return Ok(response),
+            Received::Click(payload) => {
+                return self.relay_click(&payload).await.map(|()| String::new());
+            }
+            Received::Messages(messages) => messages,
+        };
+        // One sender's failure must not delay the others in the same request.
+        let mut result = Ok(());
+        for message in &messages {
+            let accepted = if self.settings.is_webhook() {
+                self.accept_event(message).await
+            } else {
+                self.accept_message(message).await
+            };
+            result = result.and(accepted);
+        }
+        result.map(|()| String::new())
+    }
+
+    async fn accept_message(self: &Arc<Self>, message: &Message) -> Result<(), Problem> {
+        let id = &message.sender;
+        let (sender, rate) = match (self.settings.users.get(id), &self.settings.guest) {
+            (Some(user), _) => (Sender::User(user), &self.users),
+            (None, Some(guest)) => (Sender::Guest(guest), &self.strangers),
+            (None, None) => {
+                self.warn(&format!(
+                    "denied a message from `{id}`, who is not in `users`"
+                ));
+                let text = format!(
+                    "Denied: your account is not linked to a user. Send your ID, {id}, to the operator."
+                );
+                self.respond(message, id, text);
+                return Ok(());
+            }
+        };
+        if !rate.admit(id) {
+            self.warn(&format!(
+                "denied a message from `{id}`, because of the rate limit"
+            ));
+            let text = format!(
+                "Denied: the limit is {MESSAGES_PER_SENDER_MAX} messages a minute. Send this and any later ones again in a minute."
+            );
+            self.respond(message, id, text);
+            return Ok(());
+        }
+        let is_guest = matches!(sender, Sender::Guest(_));
+        let selection = self.select(message, is_guest);
+        if selection.is_none()
+            && (is_guest || message.text.is_empty() || message.text.eq_ignore_ascii_case("help"))
+        {
+            self.respond(message, &message.id, self.help(is_guest));
+            return Ok(());
+        }
+        match self.submit(message, sender, selection).await {
+            Err(problem) if problem.status < 500 && problem.status != 429 => {
+                self.warn(&format!("denied a message from `{id}`: {}", problem.detail));
+                let reason = if message.is_public || is_guest {
+                    "contact the operator"
+                } else {
+                    &problem.detail
+                };
+                self.respond(message, &message.id, format!("Denied: {reason}."));
+                Ok(())
+            }
+            submitted => submitted,
+        }
+    }
+
+    async fn accept_event(&self, event: &Message) -> Result<(), Problem> {
+        let Some(selection) = self.select(event, false) else {
+            self.warn(&format!(
+                "ignored the type `{:.100}`, which matches no command",
+                event.text
+            ));
+            return Ok(());
+        };
+        if selection.command.signal.is_some() {
+            return self.signal(event, &selection).await;
+        }
+        self.submit(event, Sender::System, Some(selection)).await
+    }
+
+    /// A quotation can fill a placeholder, as untrusted content, but cannot begin a command.
+    fn select<'a>(&'a self, message: &'a Message, is_guest: bool) -> Option<Selection<'a>> {
+        let first_word = message.text.split_whitespace().next();
+        let written =
+            (first_word == message.written.split_whitespace().next()).then_some(&message.written);
+        let readings = [written, Some(&message.text), message.alternative.as_ref()];
+        for text in readings.into_iter().flatten().map(|it| it.trim()) {
+            for (command, pattern) in self.settings.commands.iter().zip(&self.patterns) {
+                if (command.guests || !is_guest)
+                    && let Some(placeholders) = pattern.read(text)
+                {
+                    return Some(Selection {
+                        command,
+                        text,
+                        placeholders,
+                    });
+                }
+            }
+        }
+        None
+    }
+
+    pub(crate) fn help(&self, is_guest: bool) -> String {
+        let allowed = self
+            .settings
+            .commands
+            .iter()
+            .filter(|it| it.guests || !is_guest);
+        let patterns: Vec<_> = allowed.map(|it| it.pattern.as_str()).collect();
+        if patterns.is_empty() {
+            return "Describe your request in your own words.".to_owned();
+        }
+        format!("Commands:\n{}", patterns.join("\n"))
+    }
+
+    /// Responds to a message that was not submitted, at most once a minute for each `key`. A stranger cannot make the
+    /// channel post in public.
+    fn respond(self: &Arc<Self>, message: &Message, key: &str, text: String) {
+        let is_stranger = !self.settings.users.contains_key(&message.sender);
+        if (message.is_public && is_stranger) || !self.notices.admit(key) {
+            return;
+        }
+        let channel = Arc::clone(self);
+        let thread = message.thread.clone();
+        let reply = Reply {
+            id: message.id.clone(),
+            text,
+            data: Value::Null,
+        };
+        tokio::spawn(async move {
+            if let Err(error) = channel.post(&thread, &reply).await {
+                channel.warn(&format!("cannot respond to a message: {error}"));
+            }
+        });
+    }
+}

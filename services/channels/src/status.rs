@@ -1,0 +1,266 @@
+//! Reports to each thread that its request was accepted, is waiting for approval, was denied or is done.
+//!
+//! The channel follows the events of its own executions, and keeps its position in a file. It also notes there that it
+//! is about to post, so that it can mark a message that a crash may have repeated.
+//!
+//! * `wording`: the messages, which contain no results
+
+mod wording;
+
+use std::{
+    fs,
+    io::ErrorKind,
+    path::{Path, PathBuf},
+    sync::Arc,
+    time::Duration,
+};
+
+use anyhow::Context as _;
+use client::{
+    failure::Failure,
+    feed::{CloudEvent, Feed},
+    retry::RetryLimits,
+    secrets::write_private_json,
+};
+use contracts::{
+    event::EventName,
+    operations::execution::{GetOutput, ListOutput},
+    plan::Status,
+    position::Positions,
+    problem::Code,
+    registry::OperationName,
+};
+use host::clock::{Ambient as _, System};
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+use tokio::time::sleep;
+
+use crate::{
+    channel::{Channel, PostError, describe},
+    providers::Reply,
+    thread,
+};
+
+const EVENTS: [EventName; 5] = [
+    EventName::IntentReceived,
+    EventName::StepBlocked,
+    EventName::PlanRejected,
+    EventName::ExecutionFailed,
+    EventName::ExecutionCompleted,
+];
+
+/// A request that gets further within this time needs no message about its acceptance.
+const ACCEPTANCE_DELAY_MS: u64 = 1500;
+
+const RETRY_AFTER: Duration = Duration::from_secs(5);
+
+/// Each attempt with an unknown outcome may have posted the message.
+const UNCONFIRMED_ATTEMPTS_MAX: u32 = 3;
+
+#[derive(Default, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct Cursor {
+    position: Positions,
+    /// The unconfirmed attempts to report the next event.
+    attempts: u32,
+}
+
+pub struct Reporter {
+    channel: Arc<Channel>,
+    file: PathBuf,
+    cursor: Cursor,
+}
+
+impl Reporter {
+    /// Must precede the channel's first submission, because a new channel starts at the end of the log.
+    pub async fn open(channel: Arc<Channel>, directory: &Path) -> Result<Self, Failure> {
+        let file = directory.join(format!("{}.position", channel.api.principal));
+        let saved = fs::read(&file).and_then(|it| Ok(serde_json::from_slice(&it)?));
+        let mut reporter = Self {
+            channel,
+            file,
+            cursor: Cursor::default(),
+        };
+        match saved {
+            Ok(cursor) => reporter.cursor = cursor,
+            Err(error) if error.kind() == ErrorKind::NotFound => reporter.start_at_end().await?,
+            Err(error) => reporter.skip_to_end(&error.to_string()).await?,
+        }
+        Ok(reporter)
+    }
+
+    pub async fn run(mut self) {
+        loop {
+            if let Err(failure) = Box::pin(self.follow()).await {
+                self.channel.warn(&format!(
+                    "status messages are delayed: {}",
+                    describe(&failure)
+                ));
+            }
+            sleep(RETRY_AFTER).await;
+        }
+    }
+
+    async fn follow(&mut self) -> Result<(), Failure> {
+        let api = self.channel.api.clone();
+        let types = EVENTS.map(EventName::as_str).join(",");
+        let mut feed = Feed::endless(
+            &api,
+            format!("/v1/events?type={types}&after={}", self.cursor.position),
+            false,
+        );
+        match feed.connect().await {
+            // The position belongs to another log.
+            Err(failure) if matches!(failure.status(), Some(400 | 409 | 410 | 422)) => {
+                return self.skip_to_end(&describe(&failure)).await;
+            }
+            connected => connected?,
+        }
+        while let Some(event) = feed.next().await? {
+            let position = feed.position().context("an event has no position")?;
+            if event.event_name() == Some(EventName::IntentReceived) {
+                let age_ms = System.now().since_ms(event.time);
+                sleep(Duration::from_millis(
+                    ACCEPTANCE_DELAY_MS.saturating_sub(age_ms),
+                ))
+                .await;
+            }
+            while let Some(delay) = self.report(&event, &position).await? {
+                sleep(delay).await;
+            }
+            self.cursor = Cursor {
+                position,
+                attempts: 0,
+            };
+            self.save()?;
+        }
+        Ok(())
+    }
+
+    /// Returns the delay before the next attempt, if one is needed. Each attempt reads the current state.
+    async fn report(
+        &mut self,
+        event: &CloudEvent,
+        position: &Positions,
+    ) -> Result<Option<Duration>, Failure> {
+        let channel = Arc::clone(&self.channel);
+        let Some(id) = event.string_field("executionId") else {
+            return Ok(None);
+        };
+        let input = json!({ "executionId": id, "atLeast": position });
+        let found: GetOutput = match channel.api.call(OperationName::ExecutionGet, &input).await {
+            Err(failure) if failure.has_code(Code::Erased) || failure.status() == Some(404) => {
+                return Ok(None);
+            }
+            found => found?,
+        };
+        let Some(source) = &found.execution.message else {
+            return Ok(None);
+        };
+        if !channel.has_submitted(&found.execution) {
+            return Ok(None);
+        }
+        if wording::lacks_planner(&found) {
+            return self.cancel(id).await.map(|()| None);
+        }
+        let is_finished =
+            event.is_terminal() && !Status::UNFINISHED.contains(&found.execution.status);
+        if is_finished && thread::has_one_message(&source.thread) {
+            // An open task would delay an erasure.
+            let input = json!({ "taskId": found.execution.task_id });
+            match channel
+                .api
+                .call::<Value>(OperationName::TaskClose, &input)
+                .await
+            {
+                Err(failure) if failure.has_code(Code::Erased) => return Ok(None),
+                closed => drop(closed?),
+            }
+        }
+        let Some((status, mut text)) = wording::describe(&channel, event, &found) else {
+            return Ok(None);
+        };
+        // A guest gets no reason, and a system may not read its replies.
+        if !channel.settings.users.contains_key(&source.sender)
+            && matches!(status, "denied" | "failed")
+        {
+            channel.warn(&format!(
+                "a request ended as {status}: see `controlplane log {id}`"
+            ));
+        }
+        if self.cursor.attempts > 0 {
+            text.push_str("\nThis message may be a repetition.");
+        }
+        let reply = Reply {
+            id: event.id.clone(),
+            text,
+            data: json!({ "executionId": id, "status": status }),
+        };
+        self.cursor.attempts += 1;
+        self.save()?;
+        match channel.post(&source.thread, &reply).await {
+            Ok(()) => Ok(None),
+            Err(PostError::Postponed { reason, delay }) => {
+                channel.warn(&format!("status messages are delayed: {reason}"));
+                self.cursor.attempts -= 1;
+                self.save()?;
+                Ok(Some(delay))
+            }
+            Err(PostError::OutcomeUnknown(_))
+                if self.cursor.attempts < UNCONFIRMED_ATTEMPTS_MAX =>
+            {
+                Ok(Some(RETRY_AFTER))
+            }
+            Err(error) => {
+                channel.note(&format!(
+                    "cannot report that execution {id} is {status}: {error}"
+                ));
+                Ok(None)
+            }
+        }
+    }
+
+    /// The sender would otherwise wait an hour to learn of a typo.
+    async fn cancel(&self, id: &str) -> Result<(), Failure> {
+        let api = &self.channel.api;
+        let input = json!({ "executionId": id, "cancelledBy": api.principal, "reason": wording::NOT_UNDERSTOOD });
+        match api
+            .call::<Value>(OperationName::ExecutionCancel, &input)
+            .await
+        {
+            Err(failure) if failure.status() == Some(409) => Ok(()),
+            cancelled => cancelled.map(drop),
+        }
+    }
+
+    async fn skip_to_end(&mut self, reason: &str) -> Result<(), Failure> {
+        let file = self.file.display();
+        self.channel.note(&format!(
+            "earlier status messages may be missing, because `{file}` is unusable: {reason}"
+        ));
+        self.start_at_end().await
+    }
+
+    async fn start_at_end(&mut self) -> Result<(), Failure> {
+        let input = json!({ "limit": 1 });
+        let api = &self.channel.api;
+        let page: ListOutput = api
+            .query_with_retries(
+                OperationName::ExecutionList,
+                &input,
+                RetryLimits::FIRST_REQUEST,
+                |_, _| {},
+            )
+            .await?;
+        self.cursor = Cursor {
+            position: page.position.unwrap_or_default(),
+            attempts: 0,
+        };
+        Ok(self.save()?)
+    }
+
+    fn save(&self) -> anyhow::Result<()> {
+        write_private_json(&self.file, &self.cursor)
+            .with_context(|| format!("cannot write `{}`", self.file.display()))
+    }
+}

@@ -1,0 +1,29 @@
+//! The route `/channels/<name>`.
+
+use axum::{
+    Router,
+    body::Body,
+    extract::{Path, State},
+    http::{HeaderMap, Uri},
+    routing::post,
+};
+use channels::{Endpoint, REQUEST_BYTES_MAX};
+use edge::http::{HttpRejection, body};
+
+pub fn to(endpoint: &Endpoint) -> Router {
+    Router::new()
+        .route("/channels/{name}", post(receive).get(receive))
+        .with_state(endpoint.clone())
+}
+
+async fn receive(
+    State(endpoint): State<Endpoint>,
+    Path(name): Path<String>,
+    uri: Uri,
+    headers: HeaderMap,
+    body: Body,
+) -> Result<String, HttpRejection> {
+    let query = uri.query().unwrap_or_default();
+    let body = body::bytes(&headers, body, REQUEST_BYTES_MAX);
+    Ok(endpoint.receive(&name, query, &headers, body).await?)
+}

@@ -1,0 +1,82 @@
+tools:
+  walk.bank: { imported: bank.skill.json }
+  shop:
+    openapi: shop.yaml
+    url: STAND_IN/shop
+    overrides:
+      customer: { labels: [personal] }
+      refund: { amount: { defaultCurrency: EUR } }
+rules:
+  - deny: shop/order
+    when: { id: closed }
+    reason: This order is closed.
+  - ask: shop/refund
+    approvers: [finance]
+teams:
+  finance: [colleague]
+channels:
+  slack:
+    kind: slack
+    secret: ${file:secret}
+    token: ${file:token}
+    apiUrl: STAND_IN
+    approvals: C9
+    users: { U1: requester, U2: colleague, U3: leaver }
+    commands: &commands
+      - { match: "order {id}", call: shop/order }
+      - { match: "customer {id}", call: shop/customer }
+      - { match: "find {id:text}", call: shop/order, reply: "It is {body.found}", public: true }
+      - { match: "touch {id}", call: shop/order, reply: false }
+      - match: refund {order} {amount:number}
+        call: shop/refund
+        with: { body: { order: "{order}", amount: "{amount}" } }
+  socket:
+    kind: slack
+    appToken: ${file:token}
+    approvals: C8
+    token: ${file:token}
+    apiUrl: STAND_IN
+    users: { U1: requester }
+    commands: *commands
+  github:
+    kind: github
+    secret: ${file:secret}
+    token: ${file:token}
+    apiUrl: STAND_IN
+    users: { "1": requester }
+    commands: *commands
+  telegram:
+    kind: telegram
+    secret: ${file:secret}
+    token: ${file:token}
+    apiUrl: STAND_IN
+    users: { "1": requester }
+    guest: visitor
+    commands:
+      - { match: "order {id}", call: shop/order, guests: true }
+      - { match: me, call: shop/order, with: { id: "{sender}" }, guests: true }
+      - { match: "customer {id}", call: shop/customer }
+  whatsapp:
+    kind: whatsapp
+    secret: ${file:secret}
+    token: ${file:token}
+    verifyToken: ${file:token}
+    apiUrl: STAND_IN
+    users: { "+15555550100": requester }
+    commands: *commands
+  twilio:
+    kind: twilio
+    token: ${file:token}
+    url: https://plane.example/channels/twilio
+    apiUrl: STAND_IN
+    users: { "+15555550100": requester }
+    commands: *commands
+  billing:
+    kind: webhook
+    secret: ${WEBHOOK_SECRET}
+    apiUrl: STAND_IN/replies
+    commands:
+      - { match: order.placed, call: shop/order, with: { id: "{data.order}" }, trusted: [data.order] }
+      - { match: invoice.sent, playbook: await-payment, key: "{data.invoice}", with: { invoice: "{data.invoice}" } }
+      - { match: invoice.paid, signal: paid, execution: "{data.execution}" }
+      - { match: invoice.settled, signal: paid, key: "{data.invoice}" }
