@@ -131,6 +131,12 @@ impl KeyRecord {
         data.join(RUN).join(name)
     }
 
+    /// Returns whether `path` is a pipe that supplies this key.
+    pub(super) fn is_piped_through(&self, path: &Path) -> bool {
+        key_source::is_piped(path)
+            && StoreKey::read(path).is_ok_and(|it| it.record.digest == self.digest)
+    }
+
     pub(super) fn key(&self) -> Result<StoreKey, Failure> {
         let problem = match StoreKey::read(&self.file) {
             Ok(key) if key.record.digest == self.digest => return Ok(key),
@@ -138,6 +144,12 @@ impl KeyRecord {
                 "`{}` no longer contains the key that encrypts the store",
                 self.file.display()
             ),
+            Err(_) if self.is_piped => {
+                return Err(Failure::Usage(
+                    "the store's key was piped: pipe it again, as in `up --store-key <(COMMAND)`"
+                        .to_owned(),
+                ));
+            }
             Err(failure) => failure.to_string(),
         };
         Err(Failure::Usage(format!(

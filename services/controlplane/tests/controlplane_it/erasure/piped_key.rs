@@ -9,6 +9,7 @@ use super::{
 use crate::{
     backups::{backup, restore},
     cli::HELLO,
+    store_encryption::try_up,
     world::{World, data_in, directory},
 };
 
@@ -60,14 +61,27 @@ async fn a_piped_key_supports_erasure_rotation_and_restores() {
         assert!(!contains(&world.data(), &digit.repeat(64)));
     }
 
-    for source in [world.data().as_path(), full.as_ref()] {
+    let second = directory();
+    let both = ["--storage-key", &pipe(second.path(), "2")];
+    for (source, extra) in [
+        (world.data(), &[][..]),
+        (full.into(), &[]),
+        (world.path("storage"), &both),
+    ] {
         let restored = directory();
         let options = ["--drill", "--store-key", &key("2")];
-        restore(source, &data_in(restored.path()), &options).exits(0);
+        restore(
+            &source,
+            &data_in(restored.path()),
+            &[&options, extra].concat(),
+        )
+        .exits(0);
         key("2");
         let copy = World::up_in(restored).await;
         copy.type_in(&["--json", "execution", "get", &kept])
             .stdout_has(KEPT);
         copy.replays_without_differences();
     }
+    drop(pipes);
+    try_up(&world, &[]).exits(2).stderr_has("pipe it again");
 }

@@ -50,7 +50,9 @@ impl Record {
     pub fn inferred(directory: &Directory, mut settings: Settings) -> anyhow::Result<Self> {
         if let Some(key) = KeyRecord::of(directory.root())? {
             let source = key.source(directory.root());
-            let is_store_key = |it: &mut PathBuf| is_same_file(it, &key.file) || *it == source;
+            let is_store_key = |it: &mut PathBuf| {
+                is_same_file(it, &key.file) || *it == source || key.is_piped_through(it)
+            };
             settings.key_file.take_if(is_store_key);
         }
         Ok(Self::new(directory, settings))
