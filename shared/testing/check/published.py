@@ -97,7 +97,7 @@ class Check:
     def asyncapi(self) -> bool:
         """Validates the AsyncAPI document. Returns False if Node is not available."""
         if self.node:
-            output = self.run(["node", HERE / "asyncapi.mjs", self.root / "asyncapi.json", self.root], 60)
+            output = self.run(["node", HERE / "asyncapi.mjs", self.root / "asyncapi.json", self.root], WITHIN_S)
             expect("error: " not in output, "the AsyncAPI document is invalid", output)
             print("        ", output.strip().replace("\n", "\n         "))
         return self.node
