@@ -41,8 +41,9 @@ use crate::{
     thread,
 };
 
-const EVENTS: [EventName; 5] = [
+const EVENTS: [EventName; 6] = [
     EventName::IntentReceived,
+    EventName::DraftRequested,
     EventName::StepBlocked,
     EventName::PlanRejected,
     EventName::ExecutionFailed,

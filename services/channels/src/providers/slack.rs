@@ -85,14 +85,13 @@ fn read_event(payload: &Value) -> Option<Message> {
         Some((_, rest)) => rest.trim_start_matches([':', ',']),
         None => markup,
     };
-    let written = visible_text(text);
     let channel = field("/channel")?;
     let ts = field("/ts")?;
     Some(Message {
         id: format!("{channel}/{ts}"),
         sender: field("/user")?.to_owned(),
-        text: without_quotations(&written),
-        written,
+        text: own_words(text),
+        written: with_targets(text),
         has_thread: true,
         thread: format!("{channel}/{}", field("/thread_ts").unwrap_or(ts)),
         url: Some(format!(
@@ -107,12 +106,13 @@ fn read_event(payload: &Value) -> Option<Message> {
 /// Nobody else sees a slash command, so its replies are direct messages.
 fn read_command(payload: &Value) -> Option<Message> {
     let command = text_at(payload, "/command")?.trim_start_matches('/');
-    let written = visible_text(text_at(payload, "/text").unwrap_or_default());
+    let text = text_at(payload, "/text").unwrap_or_default();
+    let written = with_targets(text);
     let user = text_at(payload, "/user_id")?;
     Some(Message {
         id: text_at(payload, "/trigger_id")?.to_owned(),
         sender: user.to_owned(),
-        text: without_quotations(&written),
+        text: own_words(text),
         alternative: Some(format!("{command} {written}")),
         written,
         thread: user.to_owned(),
@@ -121,14 +121,29 @@ fn read_command(payload: &Value) -> Option<Message> {
 }
 
 /// Of a link, only the label counts, because the sender may not have seen its target.
-fn visible_text(markup: &str) -> String {
+fn own_words(markup: &str) -> String {
+    without_quotations(&plain_text(markup, |_, label| label.to_owned()))
+}
+
+/// Slack also links an address that was only typed, and labels it with itself.
+fn with_targets(markup: &str) -> String {
+    plain_text(markup, |target, label| {
+        if target.ends_with(label) || !target.starts_with("http") {
+            return label.to_owned();
+        }
+        format!("{label} ({target})")
+    })
+}
+
+fn plain_text(markup: &str, format_link: fn(&str, &str) -> String) -> String {
     let mut text = String::new();
     let mut rest = markup;
     while let Some((before, after)) = rest.split_once('<')
         && let Some((link, after)) = after.split_once('>')
     {
         text += before;
-        text += link.split_once('|').map_or(link, |it| it.1);
+        let (target, label) = link.split_once('|').unwrap_or((link, link));
+        text += &format_link(target, label);
         rest = after;
     }
     text += rest;
@@ -171,9 +186,7 @@ mod tests {
     #[test]
     fn hidden_targets_and_quotations_are_not_the_senders_words() {
         let markup = "mail <mailto:a@example.com|a@example.com> <https://b.example|this> &amp;lt;\n&gt; c@example.com";
-        assert_eq!(
-            without_quotations(&visible_text(markup)),
-            "mail a@example.com this &lt;"
-        );
+        assert!(with_targets(markup).starts_with("mail a@example.com this (https://b.example) "));
+        assert_eq!(own_words(markup), "mail a@example.com this &lt;");
     }
 }
