@@ -141,13 +141,14 @@ proptest! {
 /// Every error code that the registry lists for a command must appear in at least one state.
 #[test]
 fn every_error_code_of_a_command_is_in_the_table() {
-    // These codes are returned before the state is read, or while waiting for the result.
+    // These codes do not depend on the execution, or are returned while waiting for the result.
     let elsewhere = [
         Code::ActorMismatch,
         Code::Erased,
         Code::InvalidIdempotencyKey,
         Code::OutcomePending,
         Code::PolicyNotActive,
+        Code::TaskEnded,
     ];
     let sections = sections();
     let mut missing = Vec::new();
