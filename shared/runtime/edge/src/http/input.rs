@@ -29,8 +29,11 @@ pub fn parse<T: DeserializeOwned>(
     operation: &Operation,
     input: Map<String, Value>,
 ) -> Result<T, Problem> {
+    // The most frequent operation has one nested document, which only channels send.
+    let is_flat =
+        operation.key == OperationName::IntentSubmit.entry().key && !input.contains_key("message");
     let input = Value::Object(input);
-    if let Some(schema) = NESTED_INPUT_SCHEMAS.get(operation.key) {
+    if !is_flat && let Some(schema) = NESTED_INPUT_SCHEMAS.get(operation.key) {
         let findings = validate_document(schema, &input);
         if !findings.is_empty() {
             return Err(invalid(findings));
