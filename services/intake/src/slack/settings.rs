@@ -61,7 +61,7 @@ pub struct Settings {
     /// The Slack workspaces and Enterprise organizations from which clicks count.
     pub team_ids: Vec<String>,
     pub users: Users,
-    /// Whether `up` generated the file from a project. Its channels have verified each click, and a name is whoever has it now.
+    /// Whether `up` generated the file from a project. Its channels have verified each click, and a name refers to its current user.
     pub is_relayed: bool,
     /// The only server that receives replies.
     pub response_origin: Url,

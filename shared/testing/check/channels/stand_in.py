@@ -1,4 +1,4 @@
-"""One server that stands in for the APIs of all providers, a shop and a language model, and one for Socket Mode."""
+"""One server that simulates the APIs of all providers, a shop and a language model, and one for Socket Mode."""
 
 import base64
 import contextlib
