@@ -8,6 +8,7 @@ checkout. It compares third-party crates by version, features and flags, and sti
 import argparse
 import os
 import re
+import shutil
 import sys
 import tomllib
 from collections.abc import Iterator
@@ -21,6 +22,8 @@ from harness import DEBUG_BUILD, ROOT, Failed
 KIND = "cargo"
 # An entry takes more than a gigabyte.
 UNUSED_DAYS_MAX = 7
+# The fingerprints come last, so that Cargo compiles again whatever an interrupted copy left incomplete.
+FOLDERS = ("deps", "build", ".fingerprint")
 # Cargo names all files of one compilation after the same hash.
 UNIT = re.compile(r"(.+)-([0-9a-f]{16})(?:\..+)?")
 
@@ -47,7 +50,7 @@ def artifacts(build: Path, packages: set[str]) -> Iterator[Path]:
     """Yields the files and directories in a build directory that belong to the given packages."""
     fingerprints = (UNIT.fullmatch(path.name) for path in (build / ".fingerprint").iterdir())
     hashes = {unit[2] for unit in fingerprints if unit and unit[1] in packages}
-    for folder in (".fingerprint", "build", "deps"):
+    for folder in FOLDERS:
         for path in (build / folder).iterdir():
             unit = UNIT.fullmatch(path.name)
             if unit and unit[2] in hashes:
@@ -71,27 +74,35 @@ def restore() -> str:
     with locked(KIND, closest_key()) as entry:
         if not is_complete(entry):
             return "the cache has no compiled dependencies"
-        # The fingerprints come last, so that Cargo compiles again whatever an interrupted copy left incomplete.
-        for folder in ("deps", "build", ".fingerprint"):
+        for folder in FOLDERS:
             copy_into(entry / folder, DEBUG_BUILD / folder)
     return f"restored from {entry}"
 
 
+def copy_all(paths: list[Path], entry: Path) -> None:
+    for folder in FOLDERS:
+        (entry / folder).mkdir()
+        if sources := [path for path in paths if path.parent.name == folder]:
+            run("cp", "-RPp", *(path.name for path in sources), entry / folder, cwd=sources[0].parent)
+
+
+def replace(entry: Path, paths: list[Path]) -> None:
+    """Keeps the old content until the new one is whole, so that an interruption does not empty the cache."""
+    new = entry.with_suffix(".new")
+    refill(new, lambda folder: copy_all(paths, folder))
+    (entry / COMPLETE).unlink(missing_ok=True)
+    shutil.rmtree(entry, ignore_errors=True)
+    new.rename(entry)
+
+
 def save() -> str:
     paths = list(artifacts(DEBUG_BUILD, {package["name"] for package in third_party()}))
-
-    def fill(entry: Path) -> None:
-        for path in paths:
-            folder = entry / path.parent.name
-            folder.mkdir(exist_ok=True)
-            run("cp", "-RPp", path, folder)
-
     with locked(KIND, key()) as entry:
         # The entry may come from a run that compiled less, for example without the lints.
         if is_complete(entry) and units(entry) >= {path.name for path in paths if path.parent.name == ".fingerprint"}:
             return "the cache is up to date"
         remove_unused(KIND, UNUSED_DAYS_MAX)
-        refill(entry, fill)
+        replace(entry, paths)
     return f"saved in {entry}"
 
 

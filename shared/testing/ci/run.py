@@ -21,7 +21,7 @@ import steps
 from harness import ROOT, Failed
 from references import references
 from scheduler import Outcome, Result, Scheduler, Step
-from summary import duration, summarize
+from summary import duration, print_times, summarize
 
 LOGS = ROOT / "target" / "ci"
 # More would be faster on a large machine, but the checks' deadlines must also hold on two cores.
@@ -80,7 +80,11 @@ def execute(planned: list[Step]) -> bool:
 
     print(f"steps: {', '.join(step.name for step in planned)}")
     print("to follow a running step: tail -f target/ci/<step>.log", flush=True)
-    results = scheduler.run(planned, report)
+    try:
+        results = scheduler.run(planned, report)
+    except KeyboardInterrupt:
+        print_times(list(scheduler.results.values()), time.monotonic() - scheduler.began)
+        raise
     summarize(results, time.monotonic() - scheduler.began, scheduler.log)
     return all(result.outcome in (Outcome.PASSED, Outcome.SKIPPED) for result in results)
 

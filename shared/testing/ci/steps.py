@@ -52,6 +52,7 @@ def preparation() -> list[Step]:
             "cargo metadata --locked --format-version=1 --all-features > target/ci/metadata.json",
             Load.IDLE,
             ("build",),
+            after=("save-build",),
         ),
     ]
 
@@ -74,12 +75,12 @@ def static_checks() -> list[Check]:
         check("licenses", f"{deny} licenses bans sources", paths("Cargo.lock", "*/Cargo.toml")),
         Check(alerts, "static", paths("deploy/prometheus/*", "*/check/alerts.py", "*/check/debian.py")),
         Check(
-            Step("lints", lints, Load.IDLE, ("restore",), after=("build", "build-tests")),
+            Step("lints", lints, Load.IDLE, ("restore",), after=("save-build", "build-tests")),
             "static",
             lambda change: has_rust(change) or change.touches(".clippy.toml"),
         ),
         Check(
-            Step("planted", planted, Load.IDLE, ("restore",), after=("build", "build-tests", "lints")),
+            Step("planted", planted, Load.IDLE, ("restore",), after=("save-build", "build-tests", "lints")),
             "static",
             lambda change: has_simulation(change) or change.touches("*/planted.py"),
         ),
@@ -194,7 +195,10 @@ def plan(selected: list[Check], *, install_ahead: bool) -> list[Step]:
     names = {step.name for step in steps}
     if install_ahead:
         steps.append(Step("install", f"{CHECK}/dependencies.py packages", Load.LIGHT))
-    if compiling := tuple(sorted(names & {"build", "build-tests", "lints"})):
-        save = Step("save", "python3 shared/testing/ci/compiled.py save", Load.IDLE, compiling, after=("planted",))
-        steps.append(save)
+    save = "python3 shared/testing/ci/compiled.py save"
+    if "build" in names:
+        # A run that is stopped before its end must still shorten the next one.
+        steps.append(Step("save-build", save, Load.LIGHT, ("build",)))
+    if compiling := tuple(sorted(names & {"build-tests", "lints"})):
+        steps.append(Step("save", save, Load.LIGHT, compiling, after=("planted",)))
     return steps

@@ -12,12 +12,16 @@ EXCERPT_LINES = 130
 EXCERPT_LINE_CHARS = 400
 
 
-def summarize(results: list[Result], elapsed_s: float, log: Callable[[Step], Path]) -> None:
+def print_times(results: list[Result], elapsed_s: float) -> None:
     print(f"\n{'step':<16}{'start':>7}{'time':>7}{'CPU':>7}")
     for result in sorted(results, key=lambda result: result.began_s):
         times = "".join(f"{duration(it):>7}" for it in (result.began_s, result.elapsed_s, result.cpu_s))
         print(f"{result.step.name:<16}{times}  {result.outcome.value}")
     print(f"{'total':<23}{duration(elapsed_s):>7}{duration(sum(result.cpu_s for result in results)):>7}\n")
+
+
+def summarize(results: list[Result], elapsed_s: float, log: Callable[[Step], Path]) -> None:
+    print_times(results, elapsed_s)
     print_failures({it.step.name: log(it.step) for it in results if it.outcome is Outcome.FAILED})
     count = Counter(result.outcome for result in results)
     failed = count[Outcome.FAILED] + count[Outcome.BLOCKED]

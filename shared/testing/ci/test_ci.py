@@ -172,6 +172,15 @@ class Caching(InDirectory):
         entry = dependencies.cached("test", "key", lambda entry: (entry / "whole").touch())
         self.assertEqual({path.name for path in entry.iterdir()}, {"whole", dependencies.COMPLETE})
 
+    def test_an_interrupted_save_keeps_the_compiled_crates(self) -> None:
+        entry, unit = self.directory / "entry", self.directory / ".fingerprint" / "serde"
+        unit.mkdir(parents=True)
+        compiled.replace(entry, [unit])
+        with self.assertRaises(Failed):
+            compiled.replace(entry, [unit.with_name("missing")])
+        self.assertTrue(dependencies.is_complete(entry))
+        self.assertEqual(compiled.units(entry), {"serde"})
+
     def test_unused_entries_are_removed(self) -> None:
         old = dependencies.cached("test", "old", lambda _: None)
         recent = dependencies.cached("test", "recent", lambda _: None)
@@ -185,4 +194,4 @@ class Caching(InDirectory):
             (self.directory / name).mkdir(parents=True)
         packages = {package["name"] for package in compiled.third_party()}
         found = compiled.artifacts(self.directory, packages)
-        self.assertEqual([str(path.relative_to(self.directory)) for path in found], foreign)
+        self.assertCountEqual([str(path.relative_to(self.directory)) for path in found], foreign)
