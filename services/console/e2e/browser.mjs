@@ -2,12 +2,14 @@
 
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
-import { existsSync, mkdirSync, readFileSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { chromium } from 'playwright-core';
 
 export const PHONE = { width: 390, height: 844 };
 export const DESK = { width: 1440, height: 900 };
+
+const COLOR_RULES = ['color-contrast', 'link-in-text-block'];
 
 const axe = readFileSync(createRequire(import.meta.url).resolve('axe-core/axe.min.js'), 'utf8');
 
@@ -18,9 +20,8 @@ export async function getInSession(context, url) {
   return context.request.get(url, { headers: { 'X-Control-Plane-Cookie-Key': key.value } });
 }
 
-/** `options.out` receives the screenshots. `options.dist` is a local build that replaces the server's. */
+/** `options.out` receives screenshots, if set. `options.dist` is a local build that replaces the server's. */
 export async function launch(base, options) {
-  mkdirSync(options.out, { recursive: true });
   const browser = await chromium.launch({
     executablePath: execFileSync('which', ['chromium'], { encoding: 'utf8' }).trim(),
     chromiumSandbox: process.getuid?.() !== 0,
@@ -54,19 +55,27 @@ export async function launch(base, options) {
   /** Runs accessibility checks and takes screenshots in both themes, at desktop and phone sizes. */
   async function checkPage(name, page) {
     const viewport = page.viewportSize();
+    if (!(await page.evaluate(() => 'axe' in window))) await page.evaluate(axe);
     for (const colorScheme of ['light', 'dark']) {
       await page.emulateMedia({ colorScheme, reducedMotion: 'reduce' });
       for (const [device, size] of Object.entries({ desk: DESK, phone: PHONE })) {
         await page.setViewportSize(size);
+        // Responses to the new size and theme are rendered by the second frame.
+        await page.evaluate(
+          () => new Promise((done) => requestAnimationFrame(() => requestAnimationFrame(done))),
+        );
         const isWide = await page.evaluate(
           () => document.documentElement.scrollWidth > document.documentElement.clientWidth,
         );
         assert(!isWide, `${name} overflows the ${device} viewport`);
-        await page.screenshot({ path: `${options.out}/${name}-${colorScheme}-${device}.png` });
+        if (options.out)
+          await page.screenshot({ path: `${options.out}/${name}-${colorScheme}-${device}.png` });
         // The themes differ only in color, and the colors are the same on phones.
         if (colorScheme === 'dark' && device === 'phone') continue;
-        await page.evaluate(axe);
-        const { violations } = await page.evaluate(() => window.axe.run());
+        const rules = colorScheme === 'dark' ? { runOnly: COLOR_RULES } : {};
+        // Describing the elements that pass takes longer than checking them.
+        const settings = { ...rules, resultTypes: ['violations'] };
+        const violations = await page.evaluate(async (it) => (await window.axe.run(it)).violations, settings);
         const serious = violations.filter(({ impact }) => impact === 'serious' || impact === 'critical');
         const details = serious.map(
           ({ id, nodes }) => `${id}: ${nodes.map(({ html }) => html).join('\n  ')}`,

@@ -35,7 +35,7 @@ const { values: options } = parseArgs({
     context: { type: 'string' },
     only: { type: 'string', default: '' },
     dist: { type: 'string' },
-    out: { type: 'string', default: 'pictures' },
+    out: { type: 'string' },
   },
 });
 const base = new URL(options.link ?? options.url ?? 'http://127.0.0.1:8080').origin;
@@ -140,7 +140,7 @@ try {
   }
   assert.deepEqual(browserErrors, [], 'the browser logged errors');
 } catch (error) {
-  await page.screenshot({ path: `${options.out}/failure.png`, fullPage: true });
+  await page.screenshot({ path: `${options.out ?? 'pictures'}/failure.png`, fullPage: true });
   console.error(error.message, browserErrors);
   process.exitCode = 1;
 } finally {

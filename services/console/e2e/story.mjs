@@ -12,7 +12,7 @@ import { parseArgs } from 'node:util';
 import { DESK, launch } from './browser.mjs';
 
 const { values: options } = parseArgs({
-  options: { dist: { type: 'string' }, out: { type: 'string', default: 'pictures' } },
+  options: { dist: { type: 'string' }, out: { type: 'string' } },
 });
 
 /**
@@ -49,10 +49,10 @@ export async function story({ configure = () => [], setUp = () => ({}), play }) 
     const base = new URL(/http\S+\/sign-in/.exec(output)[0]).origin;
     const { identities } = JSON.parse(readFileSync(join(directory, '.control-plane/context.json'), 'utf8'));
     const tokens = Object.fromEntries(Object.entries(identities).map(([name, { token }]) => [name, token]));
-    const call = async (token, operation, input = {}) => {
+    const call = async (token, operation, input = {}, headers = {}) => {
       const response = await fetch(`${base}/v1/${operation}`, {
         method: 'POST',
-        headers: { Authorization: `Bearer ${token}`, 'Content-Type': 'application/json' },
+        headers: { Authorization: `Bearer ${token}`, 'Content-Type': 'application/json', ...headers },
         body: JSON.stringify(input),
       });
       const text = await response.text();
@@ -82,7 +82,7 @@ export async function story({ configure = () => [], setUp = () => ({}), play }) 
     console.error(error);
     process.exitCode = 1;
     for (const [index, page] of pages.filter((one) => !one.isClosed()).entries()) {
-      await page.screenshot({ path: `${options.out}/failure-${index}.png`, fullPage: true });
+      await page.screenshot({ path: `${options.out ?? 'pictures'}/failure-${index}.png`, fullPage: true });
     }
   } finally {
     for (const cleanup of cleanups) await cleanup();

@@ -67,7 +67,7 @@ class Check:
     def __init__(self, binaries: Path, pictures: Path | None, root: Path) -> None:
         self.root = root
         self.copy = root / CONSOLE.relative_to(ROOT)
-        self.pictures = pictures or root / "pictures"
+        self.picture_options = ["--out", str(pictures)] if pictures else []
         self.processes = Processes()
         self.env = environment(binaries, root)
 
@@ -112,7 +112,7 @@ class Check:
         self.run(*skill, "install", str(signed))
 
     def story(self, name: str) -> None:
-        self.run("node", f"e2e/stories/{name}.mjs", "--out", str(self.pictures))
+        self.run("node", f"e2e/stories/{name}.mjs", *self.picture_options)
 
     def walk(self) -> None:
         env = {**self.env, "CONTROL_PLANE_IDENTITY_PROVIDERS_FILE": str(self.provider())}
@@ -128,7 +128,7 @@ class Check:
         self.run("npm", "run", "e2e", "--", "--link", links[0], "--submitter", tokens["submitter"],
                  "--operator", tokens["admin"], "--projector", str(child(up.pid, "projector")),
                  "--context", str(self.root / ".control-plane" / "context.json"),
-                 "--payment", "walk.bank/pay", "--out", str(self.pictures))  # fmt: skip
+                 "--payment", "walk.bank/pay", *self.picture_options)  # fmt: skip
 
 
 def child(parent: int, name: str) -> int:

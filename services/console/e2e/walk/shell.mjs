@@ -80,7 +80,7 @@ export function shellSteps(walk) {
       await goTo('Inbox');
       const banner = page.locator('.banner');
       await banner.getByText('is unreachable').waitFor();
-      await page.screenshot({ path: `${options.out}/disconnected.png` });
+      if (options.out) await page.screenshot({ path: `${options.out}/disconnected.png` });
       await context.setOffline(false);
       await banner.waitFor({ state: 'hidden' });
       await page.getByRole('article').or(page.getByText('No pending approvals')).first().waitFor();
