@@ -25,21 +25,11 @@ sys.path[:0] = [str(PARTS), str(HERE / "slack")]
 import senders  # noqa: E402
 from console import BANK  # noqa: E402
 from harness import DEBUG_BUILD, expect, run_parts  # noqa: E402
+from playbooks import PLAYBOOKS  # noqa: E402
 from receivers import buttons  # noqa: E402
 from senders import Delivery, Json, comment, mention, telegram, twilio, webhook, whatsapp  # noqa: E402
 from stand_in import MARKUP, PIN, WITHIN_S, StandIn  # noqa: E402
 from tools import Check  # noqa: E402
-
-AWAIT_PAYMENT = {
-    "description": "Wait for a payment",
-    "params": {"type": "object", "properties": {"invoice": {"type": "string"}}, "required": ["invoice"]},
-    "draft": {
-        "steps": [
-            {"id": "wait", "uses": "core.signal/wait", "with": {"name": "paid"}},
-            {"id": "tell", "uses": "channel/reply", "needs": ["wait"], "with": {"result": {"$param": "/invoice"}}},
-        ]
-    },
-}
 
 
 class ChannelCheck(Check):
@@ -50,7 +40,7 @@ class ChannelCheck(Check):
         shutil.copy(PARTS / "shop.yaml", self.root)
         manifest = json.loads(json.dumps(BANK))
         manifest["skill"]["entryPoint"] = "caller"
-        manifest["metadata"]["playbooks"] = {"await-payment": AWAIT_PAYMENT}
+        manifest["metadata"]["playbooks"] = PLAYBOOKS
         files = {
             "bank.skill.json": json.dumps(manifest),
             "controlplane.yaml": (PARTS / "controlplane.yaml").read_text().replace("STAND_IN", self.remote.url),
@@ -280,6 +270,51 @@ class ChannelCheck(Check):
         expect(self.remote.refunds == [{"order": "K-1", "amount": 12.5}], "wrong refunds", str(self.remote.refunds))
         expect(len(self.remote.matching(request.thread, "refund: for")) == 1, "the result was repeated")
 
+    def interrupted_payment(self) -> None:
+        self.remote.refunds.clear()
+        request = mention("refund K-2 30")
+        self.converse(request, "waiting for approval")
+        execution = self.execution("K-2")["executionId"]
+        inputs = {"body": {"order": "K-2", "amount": 20}}
+        self.command("--as", "colleague", "execution", "correct", execution, "call", "--inputs", json.dumps(inputs),
+                     "--reason", "Partial")  # fmt: skip
+        self.remote.post(request.thread, "an approver has corrected it")
+        with self.remote.changed:
+            self.remote.traps['"order":"K-2"'] = self.kill
+            self.command("--as", "controller", "execution", "approve", execution, "--yes")
+            expect(self.remote.changed.wait_for(lambda: self.remote.refunds, WITHIN_S), "the refund was not sent")
+        self.start()
+        self.remote.post(request.thread, "the outcome is unknown", "before you repeat it")
+        output = json.dumps({"status": 200, "headers": {}, "body": "Confirmed by the shop"})
+        self.command("execution", "resolve", execution, "call", "--done", "--output", output, "--reason", "Checked")
+        self.remote.post(request.thread, "Confirmed by the shop")
+        expect(self.remote.refunds == [inputs["body"]], "wrong refunds", str(self.remote.refunds))
+        self.converse(mention("refund K-3 101"), "denied", "budget")
+
+    def rollbacks(self) -> None:
+        unposted = "is done, but its result was not posted"
+        self.remote.traps |= {"found: B-1": lambda: 403, "found: B-4": lambda: 403}
+        failed = comment("/github book B-1")
+        self.converse(failed, unposted)
+        self.command("execution", "retry", self.execution("B-1")["executionId"])
+        self.remote.post(failed.thread, "found: B-1")
+        rejected = comment("/github book B-2", private=False)
+        self.converse(rejected, "approval to post its result")
+        self.command("execution", "reject", self.execution("B-2")["executionId"], "--reason", "Private", "--yes")
+        self.remote.post(rejected.thread, unposted)
+        self.converse(comment("/github misquote B-3"), unposted)
+        self.converse(comment("/github start B-4"), "did not finish")
+        cancelled = comment("/github book B-5", private=False)
+        self.converse(cancelled, "approval to post its result")
+        self.command("--as", "admin", "execution", "cancel", self.execution("B-5")["executionId"])
+        self.remote.post(cancelled.thread, "did not finish: cancelled")
+        expect(self.remote.bookings == {"B-1", "B-2", "B-3"}, "wrong bookings", str(self.remote.bookings))
+
+    def lists(self) -> None:
+        for request in (mention("list M-1"), mention("batch M-2")):
+            self.converse(request, "first item")
+            self.remote.post(request.thread, "second item")
+
     def repetition(self) -> None:
         request = mention("order closed")
         with self.remote.changed:
@@ -348,6 +383,9 @@ def main() -> int:
             ("a thread is a task, which can be erased", check.threads),
             ("webhooks start a playbook and signal it", check.signals),
             ("a refund is paid once through three crashes", check.refund),
+            ("a corrected refund is paid once through a crash during the payment", check.interrupted_payment),
+            ("a lost reply reverses only unfinished work, and can be retried", check.rollbacks),
+            ("lists and batches can reply", check.lists),
             ("a repeated status is marked", check.repetition),
             ("the drafter plans a reply", check.drafter),
             ("a rotated secret and a removed sender apply at once", check.edits),

@@ -6,7 +6,7 @@ use contracts::{
     operations::{
         execution::{ExecutionRecord, GetOutput, StepStatus, StepSummary},
         explanation::Standing,
-        intent::REPLY_ACTION,
+        intent,
     },
     plan::{Status, Verdict},
     wording::NO_PLANNER,
@@ -115,7 +115,11 @@ fn unsuccessful(
     }
     let is_done = |it: &&StepSummary| match it.undoes {
         Some(_) => it.attempts == 0,
-        None => it.status == StepStatus::Completed,
+        None => {
+            it.status == StepStatus::Completed
+                || it.skipped_because.is_some()
+                || it.is_isolated_failure()
+        }
     };
     if !replies.is_empty() && work.iter().all(is_done) {
         let is_unknown = replies.iter().any(|it| it.may_have_been_done.is_some());
@@ -135,7 +139,7 @@ fn unsuccessful(
             || (it.status == StepStatus::Completed && it.completed_read != Some(true))
     };
     let advice = if work.iter().any(has_effect) {
-        " It may have had an effect: check that before you repeat it."
+        " Check what it has done before you repeat it."
     } else {
         ""
     };
@@ -161,7 +165,7 @@ fn unsuccessful(
 }
 
 fn is_reply(step: &StepSummary) -> bool {
-    REPLY_ACTION.split_once('/') == Some((step.uses.key.as_str(), step.action.as_str()))
+    intent::is_reply(&step.uses, &step.action)
 }
 
 /// Returns whether the thread may learn why its request was denied.

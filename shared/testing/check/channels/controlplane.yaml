@@ -5,15 +5,18 @@ tools:
     url: STAND_IN/shop
     overrides:
       customer: { labels: [personal] }
-      refund: { amount: { defaultCurrency: EUR } }
+      refund: { amount: { defaultCurrency: EUR }, timeoutMs: 20000 }
 rules:
   - deny: shop/order
     when: { id: closed }
     reason: This order is closed.
+  - allow: [shop/book, shop/release]
   - ask: shop/refund
     approvers: [finance]
+budgets:
+  refunds: { tools: shop/refund, limit: 100 EUR per day }
 teams:
-  finance: [colleague]
+  finance: [colleague, controller]
 channels:
   slack:
     kind: slack
@@ -27,6 +30,11 @@ channels:
       - { match: "customer {id}", call: shop/customer }
       - { match: "find {id:text}", call: shop/order, reply: "It is {body.found}", public: true }
       - { match: "touch {id}", call: shop/order, reply: false }
+      - { match: "book {id}", playbook: book }
+      - { match: "misquote {id}", playbook: misquote }
+      - { match: "start {id}", playbook: start }
+      - { match: "list {id}", playbook: list }
+      - { match: "batch {id}", playbook: batch }
       - match: refund {order} {amount:number}
         call: shop/refund
         with: { body: { order: "{order}", amount: "{amount}" } }

@@ -16,6 +16,14 @@ paths:
       operationId: customer
       parameters: [{ name: id, in: path, required: true, schema: { type: string } }]
       responses: { "200": { description: A customer } }
+  /bookings/{id}:
+    parameters: [{ name: id, in: path, required: true, schema: { type: string } }]
+    put:
+      operationId: book
+      responses: { "200": { description: The booking } }
+    post:
+      operationId: release
+      responses: { "200": { description: The released booking } }
   /refunds:
     post:
       operationId: refund

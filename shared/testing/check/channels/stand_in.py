@@ -27,7 +27,8 @@ class StandIn:
         self.changed = threading.Condition()
         self.posts: list[tuple[str, Json]] = []
         self.refunds: list[Json] = []
-        # The next post that contains one of these texts gets the status that its function returns.
+        self.bookings: set[str] = set()
+        # The next post or refund that contains one of these texts gets the status that its function returns.
         self.traps: dict[str, Callable[[], int]] = {}
         self.sockets: queue.Queue[Any] = queue.Queue()
         self.url = self.serve_http()
@@ -53,6 +54,9 @@ class StandIn:
             def do_GET(self) -> None:
                 self.do_POST()
 
+            def do_PUT(self) -> None:
+                self.do_POST()
+
         server = ThreadingHTTPServer(("127.0.0.1", 0), Handler)
         threading.Thread(target=server.serve_forever, daemon=True).start()
         return f"http://127.0.0.1:{server.server_port}"
@@ -72,7 +76,10 @@ class StandIn:
         body = json.loads(text) if "json" in headers.get("content-type", "") else dict(parse_qsl(text))
         if path == "/shop/refunds":
             self.refunds.append(body)
-            return 200, {"refund": f"for {body['order']}"}
+            return self.status(text), {"refund": f"for {body['order']}"}
+        if path.startswith("/shop/bookings/"):
+            # The second call releases a booking.
+            self.bookings ^= {path.rsplit("/", 1)[1]}
         if path.endswith("/missing"):
             return 404, {"error": "no such record"}
         if path.startswith("/shop/"):
@@ -83,11 +90,14 @@ class StandIn:
             return 401, {"message": "wrong token"}
         if path == "/apps.connections.open":
             return 200, {"ok": True, "url": self.socket_url}
-        trap = next((it for it in self.traps if it in text), None)
-        status = self.traps.pop(trap)() if trap else 200
+        status = self.status(text)
         if status == 200:
             self.posts.append((path, body))
         return status, {"ok": status == 200, "channel": "C9", "ts": f"1800000000.{len(self.posts):06}"}
+
+    def status(self, text: str) -> int:
+        trap = next((it for it in self.traps if it in text), None)
+        return self.traps.pop(trap)() if trap else 200
 
     def matching(self, *parts: str) -> list[Json]:
         return [body for path, body in self.posts if all(it in path + json.dumps(body) for it in parts)]

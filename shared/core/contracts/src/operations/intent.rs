@@ -5,7 +5,7 @@ use serde_json::{Map, Value};
 use super::{bounds::TEXT_BYTES_MAX, call::WAIT_MS_MAX, execution::GetOutput};
 pub use crate::join::Join;
 use crate::{
-    ids::{ExecutionId, IntentId, PrincipalId, WorkspaceId},
+    ids::{ActionName, ExecutionId, IntentId, Pin, PrincipalId, WorkspaceId},
     plan::{Mode, Start, Status},
     position::Positions,
     time::Timestamp,
@@ -16,6 +16,10 @@ pub const CALL_STEP: &str = "call";
 
 /// The action that posts a result in the thread of an intent's message.
 pub const REPLY_ACTION: &str = "channel/reply";
+
+pub fn is_reply(skill: &Pin, action: &ActionName) -> bool {
+    REPLY_ACTION.split_once('/') == Some((skill.key.as_str(), action.as_str()))
+}
 
 /// The field of `metadata` that stores an intent's [`SourceMessage`].
 pub const MESSAGE_FIELD: &str = "message";

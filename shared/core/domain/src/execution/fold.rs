@@ -359,7 +359,7 @@ fn stopping(known: &mut ExecutionState, event: &ExecutionStopping) -> FoldResult
         return Err("no step is running or needs compensation".to_owned());
     }
     check_executor_may_stop(event.code)?;
-    known.stop = Some(Stop {
+    known.begin_stopping(Stop {
         code: event.code,
         step: event.step_id.clone(),
         message: event.cause.clone(),

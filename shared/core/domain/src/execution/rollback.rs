@@ -12,6 +12,7 @@ use contracts::{
         intake::StepCorrected,
     },
     ids::StepId,
+    operations::intent::is_reply,
     plan::PlanStep,
 };
 
@@ -25,6 +26,28 @@ use super::{
 };
 
 impl ExecutionState {
+    /// Stops the run. Finished work is not reversed merely because its thread cannot get the result.
+    pub(super) fn begin_stopping(&mut self, stop: Stop) {
+        let has_thread = self.requester().task.is_some_and(|it| it.id.is_thread());
+        if let Stage::Running(run) = &mut self.stage {
+            let stopped_at = stop
+                .step
+                .as_ref()
+                .and_then(|id| run.evaluated.compiled.plan.step(id));
+            let is_remaining_work = |(planned, step): (&PlanStep, &Step)| {
+                // A batch has a result even if it tolerated failed items.
+                planned.undoes.is_none()
+                    && planned.item.is_none()
+                    && step.result().is_none()
+                    && !is_reply(&planned.uses, &planned.action)
+            };
+            run.lacks_only_replies = has_thread
+                && stopped_at.is_some_and(|it| is_reply(&it.uses, &it.action))
+                && !run.steps_with_state().any(is_remaining_work);
+        }
+        self.stop = Some(stop);
+    }
+
     /// Returns whether a step may make progress. Once the execution is stopping, only compensation steps may.
     pub fn may_progress(&self, step: &Step) -> bool {
         self.stop.is_some() == step.compensates.is_some()
@@ -83,14 +106,18 @@ impl Run {
     pub fn unfinished_compensations(&self) -> impl Iterator<Item = &StepId> {
         let steps = self.steps.iter().filter(|(_, step)| {
             let compensated_step = step.compensates.as_ref().and_then(|id| self.steps.get(id));
-            compensated_step.is_some_and(Step::needs_compensation)
+            compensated_step.is_some_and(|it| self.must_compensate(it))
         });
         steps.map(|(id, _)| id)
     }
 
     pub(crate) fn is_unfinished_compensation(&self, id: &StepId) -> bool {
         self.compensation(id)
-            .is_some_and(|(_, compensated_step)| compensated_step.needs_compensation())
+            .is_some_and(|(_, compensated_step)| self.must_compensate(compensated_step))
+    }
+
+    fn must_compensate(&self, step: &Step) -> bool {
+        !self.lacks_only_replies && step.needs_compensation()
     }
 
     /// Returns whether any step was compensated, or may have been. If so, the plan cannot resume, because later
@@ -250,7 +277,7 @@ impl Run {
         let failures = self.steps.iter().filter_map(|(id, step)| {
             let target = step.compensates.as_ref()?;
             let compensated_step = self.steps.get(target)?;
-            if compensated_step.needs_compensation() && !step.is_rejected {
+            if self.must_compensate(compensated_step) && !step.is_rejected {
                 if !step.unknown_outcomes.is_empty() {
                     return Some(format!(
                         "`{id}` has an unknown outcome and may have reversed step `{target}`: check that first"

@@ -225,6 +225,8 @@ pub struct Run {
     pub compensating: Option<StepId>,
     /// Whether a restore cancelled or commented on the run. The log then lacks whatever the run did after the backup.
     pub was_restored: bool,
+    /// Whether the run stopped at a reply after all other steps had finished. It is then not rolled back.
+    pub lacks_only_replies: bool,
 }
 
 impl VerifiedPlan {
@@ -266,6 +268,7 @@ impl VerifiedPlan {
             last_success_at: self.evaluated.verdict.verified_at,
             compensating: None,
             was_restored: false,
+            lacks_only_replies: false,
         }
     }
 

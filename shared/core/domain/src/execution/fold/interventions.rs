@@ -112,6 +112,7 @@ fn resume_unless_compensated(known: &mut ExecutionState) {
             step.state = StepState::Pending;
         }
     }
+    run.lacks_only_replies = false;
     known.stop = None;
 }
 

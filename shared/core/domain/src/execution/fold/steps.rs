@@ -507,9 +507,9 @@ pub(super) fn failed(known: &mut ExecutionState, event: &Arc<StepFailed>) -> Fol
         outcome: event.outcome,
     };
     if !stopping {
-        known.stop = super::failures::apply(active_run(known, event.run_id)?, event);
-        if known.stop.is_none() {
-            record_success_time(known, event.run_id, event.failed_at)?;
+        match super::failures::apply(active_run(known, event.run_id)?, event) {
+            Some(stop) => known.begin_stopping(stop),
+            None => record_success_time(known, event.run_id, event.failed_at)?,
         }
     }
     Ok(())

@@ -196,7 +196,7 @@ pub(super) fn rejected(
         };
         active_run(known, event.run_id)?.drop_item(&item, dropped);
     } else if counts {
-        known.stop = Some(Stop {
+        known.begin_stopping(Stop {
             code: FailureCode::ApprovalRejected,
             step: Some(event.step_id.clone()),
             message: format!("rejected by `{}`: {}", event.by.id, event.reason),
@@ -225,7 +225,7 @@ pub(super) fn answered(
     };
     block.answer = Some(Arc::clone(event));
     if !event.confirmed {
-        known.stop = Some(Stop {
+        known.begin_stopping(Stop {
             code: FailureCode::ApprovalRejected,
             step: Some(event.step_id.clone()),
             message: "declined by the end user".to_owned(),
