@@ -199,6 +199,7 @@ def plan(selected: list[Check], *, install_ahead: bool) -> list[Step]:
     if "build" in names:
         # A run that is stopped before its end must still shorten the next one.
         steps.append(Step("save-build", save, Load.LIGHT, ("build",)))
-    if compiling := tuple(sorted(names & {"build-tests", "lints"})):
-        steps.append(Step("save", save, Load.LIGHT, compiling, after=("planted",)))
+    if names & {"build-tests", "lints"}:
+        # An error in our own code leaves the dependencies valid.
+        steps.append(Step("save", save, Load.LIGHT, ("restore",), after=("build-tests", "lints", "planted")))
     return steps
