@@ -209,6 +209,7 @@ pub struct RetriedRun {
 }
 
 #[derive(Debug, Clone, PartialEq)]
+#[expect(clippy::struct_excessive_bools, reason = "the facts are independent")]
 pub struct Run {
     /// The run number, starting at 1.
     pub number: u32,

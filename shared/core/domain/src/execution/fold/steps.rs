@@ -508,7 +508,7 @@ pub(super) fn failed(known: &mut ExecutionState, event: &Arc<StepFailed>) -> Fol
     };
     if !stopping {
         match super::failures::apply(active_run(known, event.run_id)?, event) {
-            Some(stop) => known.begin_stopping(stop),
+            Some(reason) => known.begin_stopping(reason),
             None => record_success_time(known, event.run_id, event.failed_at)?,
         }
     }
