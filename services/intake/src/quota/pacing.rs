@@ -21,6 +21,11 @@ use super::key::{Key, exceeded};
 /// so that a client that pauses for `Retry-After` does not earn a new burst.
 const BURST: Duration = Duration::from_secs(10);
 
+/// Until then, its submissions are spread out at this multiple of the rate, but never rejected. They may be `BURST_SLACK`
+/// ahead of that pace, so that a few parallel calls do not wait.
+const BURST_SPEEDUP: u32 = 2;
+const BURST_SLACK: Duration = Duration::from_millis(60);
+
 /// How long a quiet workspace is protected after a submission.
 const ACTIVE_FOR: Duration = Duration::from_mins(1);
 
@@ -42,6 +47,8 @@ struct Activity {
     submitted_at: Instant,
     /// When the submissions so far would have been sent at the flood rate.
     demand_until: Instant,
+    /// The same for the pace of a burst, while another workspace is active.
+    burst_until: Instant,
     next_turn: Instant,
     /// The turns that have been assigned and are not yet due, in order.
     queue: VecDeque<(Instant, PrincipalId)>,
@@ -61,13 +68,19 @@ impl Pacer {
         // A draft has not been validated yet, so its cost is capped.
         let cost = (Duration::from_secs(1) / rate.max(1)).saturating_mul(weight);
         let cost = cost.min(BURST);
-        let activity = self.activity(&key.workspace, now);
+        let workspace = &key.workspace;
+        let must_yield = self
+            .0
+            .iter()
+            .any(|(other, it)| other != workspace && it.is_protected(now));
+        let activity = self.activity(workspace, now);
         activity.record(cost, now);
-        if !activity.is_flooding(now) || !self.0.values().any(|it| it.is_protected(now)) {
+        if !must_yield {
             return Ok(now);
         }
-        let workspace = &key.workspace;
-        let activity = self.activity(&key.workspace, now);
+        if !activity.is_flooding(now) {
+            return Ok(activity.spread_burst(cost, now));
+        }
         if activity
             .warned_at
             .is_none_or(|at| now >= at + WARNING_INTERVAL)
@@ -101,6 +114,7 @@ impl Pacer {
         self.0.entry(workspace.clone()).or_insert(Activity {
             submitted_at: now,
             demand_until: now,
+            burst_until: now,
             next_turn: now,
             queue: VecDeque::new(),
             warned_at: None,
@@ -129,6 +143,15 @@ impl Activity {
 
     fn is_remembered(&self, now: Instant) -> bool {
         now < self.submitted_at + REMEMBERED_FOR
+    }
+
+    fn spread_burst(&mut self, cost: Duration, now: Instant) -> Instant {
+        let ahead = self.burst_until.saturating_duration_since(now);
+        let turn = now + ahead.saturating_sub(BURST_SLACK).min(WAIT_MAX);
+        self.burst_until = now + ahead + cost / BURST_SPEEDUP;
+        // If the burst becomes a flood, that must not overtake it.
+        self.next_turn = self.next_turn.max(turn);
+        turn
     }
 
     /// Assigns the next turn, unless the wait would be too long.
@@ -209,6 +232,20 @@ mod tests {
         it.now += BURST * 2;
         it.wait_ms("finance", "fin", 1);
         assert_eq!(it.three_waits(1), [0; 3]);
+    }
+
+    #[test]
+    fn a_burst_is_spread_out_from_its_start_and_is_never_rejected() {
+        let mut it = Clocked::flooded();
+        it.now += BURST * 2;
+        it.wait_ms("finance", "fin", 1);
+        let waits: Vec<_> = (0..500)
+            .map(|_| it.wait_ms("acme", "bot", 1).unwrap())
+            .collect();
+        assert_eq!(waits[..10], [0, 0, 0, 0, 0, 0, 0, 10, 20, 30]);
+        assert_eq!(waits.last(), Some(&2000));
+        assert_eq!(it.wait_ms("finance", "fin", 1), Some(0));
+        assert_eq!(it.wait_ms("acme", "bot", 1), Some(2000));
     }
 
     #[test]
