@@ -190,12 +190,9 @@ async fn administrators(call: &Call<'_>) -> Result<Administrators, Problem> {
 
 async fn check_capacity(call: &Call<'_>) -> Result<(), Problem> {
     let catalogue = call.catalogue().await?;
-    let entries = catalogue
+    if catalogue
         .principals()
-        .in_workspace(&call.principal.workspace);
-    if entries
-        .filter(|(_, it)| it.history.active().is_some())
-        .count()
+        .count_active(&call.principal.workspace)
         < PRINCIPALS_MAX
     {
         return Ok(());

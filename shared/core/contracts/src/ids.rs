@@ -285,6 +285,12 @@ fn is_invisible(c: char) -> bool {
     )
 }
 
+impl Borrow<str> for PrincipalId {
+    fn borrow(&self) -> &str {
+        self.as_str()
+    }
+}
+
 impl Borrow<str> for WorkspaceId {
     fn borrow(&self) -> &str {
         &self.0

@@ -276,8 +276,7 @@ impl Principals {
         workspace: &WorkspaceId,
         now: Timestamp,
     ) -> Result<Administrators, Problem> {
-        let mut credentials = self.latest_roster().await?.in_workspace(workspace);
-        credentials.retain(|it| it.grants.contains(Grant::PrincipalManage.as_str()));
+        let credentials = self.latest_roster().await?.user_managers(workspace);
         let tokens = credentials.into_iter().map(|it| (it.id, it.not_after));
         Ok(Administrators::new(tokens, now))
     }

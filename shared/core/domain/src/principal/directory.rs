@@ -18,18 +18,62 @@ use contracts::{
     ids::{PrincipalId, WorkspaceId},
     principal::PrincipalSource,
     record::RecordedEvent,
+    registry::Grant,
 };
+use rpds::{RedBlackTreeMapSync, RedBlackTreeSetSync};
 
 use super::{Account, PrincipalHistory};
 
 /// The name shown as the author of a hold that a change to the principals file caused.
 const FILE_AUTHOR: &str = "principals-file";
 
+/// Every process clones the directory for each change. Clones share their trees, so that cost does not grow with the
+/// number of principals.
 #[derive(Debug, Clone, Default)]
 pub struct Directory {
-    entries: BTreeMap<WorkspaceId, BTreeMap<PrincipalId, Arc<Entry>>>,
+    workspaces: BTreeMap<WorkspaceId, Members>,
     /// The owner of each token that the API issued.
-    api_tokens: BTreeMap<Digest, (WorkspaceId, PrincipalId)>,
+    api_tokens: RedBlackTreeMapSync<Digest, (WorkspaceId, PrincipalId)>,
+}
+
+/// The principals of one workspace.
+#[derive(Debug, Clone, Default)]
+struct Members {
+    entries: RedBlackTreeMapSync<PrincipalId, Entry>,
+    /// The ID of each active principal, in lowercase and as it is written.
+    active: RedBlackTreeSetSync<(String, String)>,
+    /// See [`Directory::user_managers`].
+    user_managers: RedBlackTreeSetSync<PrincipalId>,
+}
+
+impl Members {
+    fn insert(&mut self, id: PrincipalId, entry: Entry) {
+        let name = (id.as_str().to_ascii_lowercase(), id.as_str().to_owned());
+        if entry.history.active().is_some() {
+            self.active.insert_mut(name);
+        } else {
+            self.active.remove_mut(&name);
+        }
+        if entry.history.active().is_some_and(is_user_manager) {
+            self.user_managers.insert_mut(id.clone());
+        } else {
+            self.user_managers.remove_mut(&id);
+        }
+        self.entries.insert_mut(id, entry);
+    }
+}
+
+/// Expands the roles as this release defines them, because authentication does.
+fn is_user_manager(account: &Account) -> bool {
+    let Account {
+        permissions, kind, ..
+    } = account;
+    let mut from_roles = permissions
+        .known_roles()
+        .into_iter()
+        .flat_map(|role| role.grants_for(*kind));
+    from_roles.any(|grant| grant == Grant::PrincipalManage)
+        || permissions.grants.contains(Grant::PrincipalManage.as_str())
 }
 
 /// What the catalog knows about one principal ID.
@@ -87,10 +131,10 @@ impl Directory {
         let Ok(id) = aggregate.id().parse::<PrincipalId>() else {
             return;
         };
-        let entries = self.entries.entry(workspace.clone()).or_default();
-        let entry = Arc::make_mut(entries.entry(id.clone()).or_default());
+        let members = self.workspaces.entry(workspace.clone()).or_default();
+        let mut entry = members.entries.get(&id).cloned().unwrap_or_default();
         for hash in entry.api_tokens() {
-            self.api_tokens.remove(hash);
+            self.api_tokens.remove_mut(hash);
         }
         if let Event::PrincipalChanged(event) = &recorded.event
             && let Some(account) = entry.history.active()
@@ -104,7 +148,7 @@ impl Directory {
         entry.history = mem::take(&mut entry.history).evolve(recorded);
         for hash in entry.api_tokens() {
             self.api_tokens
-                .insert(*hash, (workspace.clone(), id.clone()));
+                .insert_mut(*hash, (workspace.clone(), id.clone()));
         }
         if let Event::PrincipalRevoked(event) = &recorded.event {
             let hold = Some(Arc::new(revocation_hold(event, entry.history.revocations)));
@@ -114,20 +158,21 @@ impl Directory {
         } else if let Event::PrincipalChanged(_) = &recorded.event {
             entry.changed_at = Some(sequence);
         }
+        members.insert(id, entry);
     }
 
     /// Lifts the hold that a revocation of `id` placed. The first revocation has the number 1.
     pub fn lift_hold(&mut self, workspace: &WorkspaceId, id: &PrincipalId, number: u32) {
-        let entries = self.entries.get_mut(workspace);
-        if let Some(entry) = entries.and_then(|entries| entries.get_mut(id)) {
-            for revocation in &mut Arc::make_mut(entry).revocations {
+        let members = self.workspaces.get_mut(workspace);
+        if let Some(entry) = members.and_then(|it| it.entries.get_mut(id)) {
+            for revocation in &mut entry.revocations {
                 revocation.hold.take_if(|it| it.revocation == Some(number));
             }
         }
     }
 
     pub fn get(&self, workspace: &WorkspaceId, id: &PrincipalId) -> Option<&Entry> {
-        self.entries.get(workspace)?.get(id).map(Arc::as_ref)
+        self.workspaces.get(workspace)?.entries.get(id)
     }
 
     /// Returns the entries of a workspace, ordered by ID.
@@ -135,29 +180,43 @@ impl Directory {
         &self,
         workspace: &WorkspaceId,
     ) -> impl Iterator<Item = (&PrincipalId, &Entry)> + use<'_> {
-        let entries = self.entries.get(workspace).into_iter().flatten();
-        entries.map(|(id, entry)| (id, entry.as_ref()))
+        self.workspaces
+            .get(workspace)
+            .into_iter()
+            .flat_map(|it| &it.entries)
+    }
+
+    pub fn count_active(&self, workspace: &WorkspaceId) -> usize {
+        self.workspaces
+            .get(workspace)
+            .map_or(0, |it| it.active.size())
+    }
+
+    /// Returns the active principals whose roles or grants include `principal.manage`, even if their tokens have expired.
+    pub fn user_managers(
+        &self,
+        workspace: &WorkspaceId,
+    ) -> impl Iterator<Item = &PrincipalId> + use<'_> {
+        self.workspaces
+            .get(workspace)
+            .into_iter()
+            .flat_map(|it| &it.user_managers)
     }
 
     /// Returns an active principal whose ID differs from the unknown `id` only in letter case.
     pub fn similar_name(&self, workspace: &WorkspaceId, id: &PrincipalId) -> Option<&PrincipalId> {
-        let entries = self
-            .entries
+        let members = self
+            .workspaces
             .get(workspace)
-            .filter(|it| !it.contains_key(id))?;
-        let mut active = entries
-            .iter()
-            .filter(|(_, it)| it.history.active().is_some());
-        active.find_map(|(other, _)| {
-            other
-                .as_str()
-                .eq_ignore_ascii_case(id.as_str())
-                .then_some(other)
-        })
+            .filter(|it| !it.entries.contains_key(id))?;
+        let first = (id.as_str().to_ascii_lowercase(), String::new());
+        let (_, next) = members.active.range(first..).next()?;
+        let (other, _) = members.entries.get_key_value(next.as_str())?;
+        next.eq_ignore_ascii_case(id.as_str()).then_some(other)
     }
 
     pub fn workspaces(&self) -> impl Iterator<Item = &WorkspaceId> {
-        self.entries.keys()
+        self.workspaces.keys()
     }
 
     /// Returns the owner of a token that the API issued.

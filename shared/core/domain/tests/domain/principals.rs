@@ -13,6 +13,7 @@ use contracts::{
 use domain::principal::{
     self, PrincipalHistory, Rejection,
     administrators::Administrators,
+    directory::Directory,
     file::{self, Declaration},
 };
 
@@ -249,4 +250,48 @@ fn access_ends_with_the_longest_lived_token() {
     );
     assert_eq!(end(&[("bob", Some(HOUR)), ("bob", None)]), None);
     assert_eq!(end(&[("bob", None), ("bob", Some(HOUR))]), None);
+}
+
+#[test]
+fn each_clone_of_the_directory_keeps_its_own_indexes() {
+    let mut directory = Directory::default();
+    let mut clones = Vec::new();
+    let roles = [
+        Some(Role::Viewer),
+        Some(Role::UserAdmin),
+        Some(Role::Viewer),
+        Some(Role::UserAdmin),
+        None,
+    ];
+    for (sequence, role) in (1..).zip(roles) {
+        let history = directory
+            .get(&workspace(), &id())
+            .cloned()
+            .unwrap_or_default()
+            .history;
+        let declaration = role.map(|it| declared(it, "one"));
+        let [event] = file::record(&history, &id(), declaration.as_ref(), at(0))
+            .try_into()
+            .unwrap();
+        let aggregate = AggregateId::principal(workspace(), &id());
+        directory.apply(sequence, &sealed(&aggregate, history.head, event, at(0)));
+        clones.push(directory.clone());
+    }
+    for (clone, role) in clones.iter().zip(roles) {
+        assert_eq!(
+            clone.count_active(&workspace()),
+            usize::from(role.is_some())
+        );
+        assert_eq!(
+            clone.user_managers(&workspace()).count(),
+            usize::from(role == Some(Role::UserAdmin))
+        );
+        let similar = |name: &str| {
+            clone
+                .similar_name(&workspace(), &name.parse().unwrap())
+                .cloned()
+        };
+        assert_eq!(similar("BOB"), role.map(|_| id()));
+        assert_eq!(["bob", "Bo", "Bobby"].map(similar), [None, None, None]);
+    }
 }

@@ -6,6 +6,7 @@ use contracts::{
     canonical::Digest,
     ids::{PrincipalId, WorkspaceId},
     principal::{StoredToken, effective_grants},
+    registry::Grant,
     time::Timestamp,
 };
 use domain::principal::{
@@ -65,6 +66,17 @@ impl Roster {
         let ids = self.directory.in_workspace(workspace);
         let issued = ids.flat_map(|(id, _)| self.issued_to(workspace, id));
         declared.cloned().chain(issued).collect()
+    }
+
+    /// Returns the credentials of a workspace that can manage its users, including expired ones.
+    pub(super) fn user_managers(&self, workspace: &WorkspaceId) -> Vec<Credential> {
+        let declared = self.declared().filter(|it| it.workspace == *workspace);
+        let ids = self.directory.user_managers(workspace);
+        let issued = ids.flat_map(|id| self.issued_to(workspace, id));
+        let candidates = declared.cloned().chain(issued);
+        candidates
+            .filter(|it| it.grants.contains(Grant::PrincipalManage.as_str()))
+            .collect()
     }
 
     /// Returns the principal with the grants of all its unexpired credentials, or `None` if it has none.
