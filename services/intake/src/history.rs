@@ -83,6 +83,14 @@ impl<A: Aggregate> History<A> {
         }
     }
 
+    /// Keeps only the state. A cached history shares its events, so adding one to a clone would copy them all.
+    pub fn without_events(self) -> Self {
+        Self {
+            events: Arc::default(),
+            ..self
+        }
+    }
+
     pub fn state(&self) -> &A {
         &self.tracked.state
     }

@@ -42,7 +42,7 @@ pub(crate) async fn activate(
                 .map_err(|error| one_finding("/bundle", INVALID_VALUE, error.to_string()))
         })
         .await?;
-    let mut history = committed.history;
+    let mut history = committed.history.without_events();
     call.outcome(&mut history, &aggregate, |history| {
         activation_outcome(history, hash)
     })

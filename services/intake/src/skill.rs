@@ -57,7 +57,7 @@ pub(crate) async fn install(
             }
         })
         .await?;
-    let mut history = done.history;
+    let mut history = done.history.without_events();
     let id = find_installation(history.state(), &install).ok_or_else(|| {
         Problem::new(
             Code::Internal,

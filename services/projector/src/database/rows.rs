@@ -388,12 +388,19 @@ impl SkillRow {
         }
     }
 
-    /// Builds a row for each version of a skill. An installed version remains listed as installed even if it is
-    /// requested again.
-    pub fn all(workspace: &WorkspaceId, skill: &Skill) -> Vec<Self> {
+    /// Builds a row for each of these versions of a skill, or for all. An installed version remains listed as installed
+    /// even if it is requested again.
+    pub fn of_versions(
+        workspace: &WorkspaceId,
+        skill: &Skill,
+        versions: Option<&BTreeSet<&str>>,
+    ) -> Vec<Self> {
         let version = skill.head.map_or(0, |head| head.version);
         let mut rows = BTreeMap::new();
-        for installation in skill.installations_in_order() {
+        let is_wanted = |it: &skill::Installation| {
+            versions.is_none_or(|all| all.contains(it.request.version.as_str()))
+        };
+        for installation in skill.installations_in_order(is_wanted) {
             let request = &installation.request;
             let current = skill.installed.get(request.version.as_str());
             let is_current = current.map(|it| it.installation) == Some(request.installation_id);

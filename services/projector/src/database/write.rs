@@ -81,6 +81,13 @@ const EVENTS_OF_AGGREGATE: &str = concat!(
      WHERE workspace = ? AND kind = ? AND aggregate = ? ORDER BY version, ordinal"
 );
 
+const EVENTS_AFTER_VERSION: &str = concat!(
+    "SELECT ",
+    messages::columns!(),
+    " FROM events INDEXED BY events_by_version WHERE kind <> 'execution' \
+     AND workspace = ? AND kind = ? AND aggregate = ? AND version > ? ORDER BY version, ordinal"
+);
+
 /// Finds which of several executions already have events. A new execution has none, unless its first event was
 /// written twice.
 static FIND_AGGREGATES: LazyLock<ChunkedStatement> = LazyLock::new(|| {
@@ -207,6 +214,20 @@ impl Write<'_> {
             .bind(aggregate.workspace().as_str())
             .bind(aggregate.kind().as_str())
             .bind(aggregate.id());
+        Ok(query.fetch_all(&mut *self.transaction).await?)
+    }
+
+    /// Like [`Self::events_of`], for the events after a version. The aggregate must not be an execution.
+    pub async fn events_after(
+        &mut self,
+        aggregate: &AggregateId,
+        version: u64,
+    ) -> Result<Vec<MessageRef>, WriteError> {
+        let query = sqlx::query_as(EVENTS_AFTER_VERSION)
+            .bind(aggregate.workspace().as_str())
+            .bind(aggregate.kind().as_str())
+            .bind(aggregate.id())
+            .bind(signed(version));
         Ok(query.fetch_all(&mut *self.transaction).await?)
     }
 

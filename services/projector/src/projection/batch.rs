@@ -196,6 +196,8 @@ impl<'e> Batch<'_, 'e> {
         let is_duplicate = !self.versions.insert((aggregate.clone(), version))
             || self.write.has_version(aggregate, version).await?;
         if is_duplicate {
+            // A cached history is extended only with later versions, so it would miss this event.
+            self.folds.take_definition(aggregate);
             let broken = HistoryBreak::fault(recorded, &HistoryError::Forked { version });
             self.incidents
                 .push(incidents::break_incident(recorded, &broken));
@@ -269,6 +271,7 @@ impl<'e> Batch<'_, 'e> {
         match aggregate.kind() {
             AggregateKind::Execution => self.fold_of(aggregate).await?.state = FoldState::Corrupt,
             AggregateKind::Skill | AggregateKind::Policy | AggregateKind::Schedule => {
+                self.folds.take_definition(aggregate);
                 self.others.insert(aggregate.clone());
             }
             AggregateKind::Incident

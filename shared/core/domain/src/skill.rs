@@ -148,15 +148,21 @@ impl Skill {
 
     /// Returns the requests that the verifier has not decided yet, oldest first.
     pub fn pending_requests(&self) -> impl Iterator<Item = &SkillInstallRequested> {
-        self.installations_in_order()
+        self.installations_in_order(|installation| installation.outcome.is_none())
             .into_iter()
-            .filter(|installation| installation.outcome.is_none())
             .map(|installation| installation.request.as_ref())
     }
 
-    /// Returns all requested installations, oldest first.
-    pub fn installations_in_order(&self) -> Vec<&Installation> {
-        let mut installations: Vec<_> = self.installations.values().collect();
+    /// Returns the matching installations, oldest first.
+    pub fn installations_in_order(
+        &self,
+        matches: impl Fn(&Installation) -> bool,
+    ) -> Vec<&Installation> {
+        let mut installations: Vec<_> = self
+            .installations
+            .values()
+            .filter(|it| matches(it))
+            .collect();
         installations.sort_by_key(|installation| installation.version);
         installations
     }

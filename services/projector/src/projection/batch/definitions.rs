@@ -1,9 +1,13 @@
 //! Writes the rows of skills, schedules and policies. Each edit of a project extends their histories, so only new events
 //! are loaded, and only changed rows are written.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
-use contracts::subject::{AggregateId, AggregateKind};
+use contracts::{
+    event::Event,
+    record::RecordedEvent,
+    subject::{AggregateId, AggregateKind},
+};
 use domain::{schedule::Schedule, skill::Skill};
 use journal::Journal;
 
@@ -24,20 +28,10 @@ pub(super) async fn definition_rows(
     aggregate: &AggregateId,
 ) -> Result<(), WriteError> {
     let mut known = folds.take_definition(aggregate);
-    let mut written = known.events.len();
-    let references = write.events_of(aggregate).await?.into_iter().skip(written);
-    let added = messages::load(log, references.collect()).await?;
+    let written = known.events.len();
+    let added = messages::load(log, write.events_after(aggregate, written as u64).await?).await?;
     let broken;
     (known.events, broken) = history::extend_intact(known.events, &added);
-    if broken.is_some() && written > 0 {
-        // A version that was written twice may be among the known ones.
-        let stored = messages::load(log, write.events_of(aggregate).await?).await?;
-        known = Definition {
-            events: history::intact_prefix(&stored).0,
-            ..Definition::default()
-        };
-        written = 0;
-    }
     write_changes(write, aggregate, &mut known, written).await?;
     if broken.is_none() {
         folds.keep_definition(aggregate.clone(), known);
@@ -57,21 +51,11 @@ async fn write_changes(
     let (earlier, added) = events.split_at(written);
     match aggregate.kind() {
         AggregateKind::Skill => {
-            let stored = SkillRow::all(workspace, &known.skill);
             known.skill = added
                 .iter()
                 .fold(std::mem::take(&mut known.skill), Skill::evolve);
-            let mut rows = SkillRow::all(workspace, &known.skill);
-            let stored: BTreeMap<_, _> = stored.iter().map(|it| (&it.skill_version, it)).collect();
-            rows.retain(|row| {
-                let known = stored.get(&row.skill_version);
-                known.is_none_or(|it| {
-                    SkillRow {
-                        version: it.version,
-                        ..row.clone()
-                    } != **it
-                })
-            });
+            let changed: Option<BTreeSet<_>> = added.iter().map(affected_version).collect();
+            let rows = SkillRow::of_versions(workspace, &known.skill, changed.as_ref());
             write.skills(&rows).await?;
             let version = known.skill.head.map_or(0, |it| it.version);
             write.skill_version(aggregate, version).await
@@ -101,4 +85,20 @@ async fn write_changes(
         | AggregateKind::Hold
         | AggregateKind::Principal => Ok(()),
     }
+}
+
+/// Returns `None` if the event may affect any version of its skill.
+#[expect(
+    clippy::wildcard_enum_match_arm,
+    reason = "other events rewrite every row"
+)]
+fn affected_version(recorded: &RecordedEvent) -> Option<&str> {
+    let version = match &recorded.event {
+        Event::SkillInstallRequested(it) => &it.version,
+        Event::SkillInstalled(it) => &it.version,
+        Event::SkillRejected(it) => it.version.as_ref()?,
+        Event::SkillDisabled(it) => it.version.as_ref()?,
+        _ => return None,
+    };
+    Some(version.as_str())
 }

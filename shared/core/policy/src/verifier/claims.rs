@@ -133,12 +133,7 @@ fn lowered_actions(
         return Vec::new();
     };
     let listed = catalogue.versions(workspace, request.skill_key);
-    let listed = listed.map(|skill| {
-        (
-            skill.pin.version.to_string(),
-            Cow::Borrowed(&skill.metadata),
-        )
-    });
+    let listed = listed.map(|skill| (skill.pin.version.as_str(), Cow::Borrowed(&skill.metadata)));
     // Check `state` as well as the catalog, which may not contain the latest installations yet.
     let in_workspace = catalogue
         .skills(workspace)
@@ -152,7 +147,7 @@ fn lowered_actions(
         }
         let metadata = matches!(installation.outcome, Some(InstallOutcome::Installed(_)))
             .then(|| install_request.manifest.skill_metadata().ok())??;
-        Some((install_request.version.to_string(), Cow::Owned(metadata)))
+        Some((install_request.version.as_str(), Cow::Owned(metadata)))
     });
     let installed: Vec<_> = listed.chain(own).collect();
     let lowered = metadata.actions.iter().filter_map(|(name, action)| {

@@ -77,10 +77,7 @@ pub(super) fn accepted_since<'a>(
 ) -> impl Iterator<Item = ActionDefinition> + 'a {
     // Reinstalling a version needs no confirmation, so only its first installation counts.
     let mut seen = BTreeSet::new();
-    let installed = state
-        .installations_in_order()
-        .into_iter()
-        .filter(|it| is_installed(it));
+    let installed = state.installations_in_order(is_installed).into_iter();
     installed
         .filter(move |it| seen.insert(it.request.version.as_str()))
         .skip_while(move |it| it.request.version.as_str() != version)
