@@ -12,13 +12,14 @@
 //! * [`failures`]: retries or postpones deliveries after a failure
 //! * [`rollback`]: raises the incident for a failed compensation
 //! * [`shutdown`]: finishes the effects that another process must not repeat
-//! * [`waiting`]: sets timers before the execution goes idle
+//! * [`waiting`]: sets timers before the execution goes idle; [`lingering`]: keeps its state briefly after that
 
 mod backup;
 mod batches;
 mod capacity;
 mod decision_context;
 mod failures;
+mod lingering;
 mod questions;
 mod rollback;
 mod sending;
@@ -188,7 +189,7 @@ impl Driver<'_> {
                     "deliveries are acknowledged only after every outcome is stored"
                 );
                 self.held.acknowledge().await;
-                self.await_next_item(wakes).await;
+                self.linger(wakes).await;
             }
             ExitReason::ShuttingDown => self.finish().await,
         }

@@ -1,18 +1,11 @@
 //! Keeps the cost of each batch item independent of the items before it. Every item's verdict is a separate delivery.
 
-use std::time::Duration;
-
 use domain::execution::{ExecutionState, Step};
-use tokio::{sync::mpsc, time::timeout};
 
 use super::Driver;
-use crate::held::WakeDelivery;
-
-/// How long an idle driver keeps the state of an execution with a batch, instead of reloading its history later.
-const KEEP_STATE_FOR: Duration = Duration::from_secs(30);
 
 impl Driver<'_> {
-    fn state_with_batch(&self) -> Option<&ExecutionState> {
+    pub(super) fn state_with_batch(&self) -> Option<&ExecutionState> {
         let state = self
             .execution
             .state
@@ -24,19 +17,6 @@ impl Driver<'_> {
             .filter_map(|id| state.step(id))
             .any(Step::is_started_batch)
             .then_some(state)
-    }
-
-    /// Waits for another delivery before the driver exits.
-    pub(super) async fn await_next_item(&mut self, wakes: &mut mpsc::Receiver<WakeDelivery>) {
-        if self.state_with_batch().is_some()
-            && let Some(Ok(Some(delivery))) = self
-                .host
-                .shutdown
-                .run_until_cancelled(timeout(KEEP_STATE_FOR, wakes.recv()))
-                .await
-        {
-            self.accept_wake(delivery);
-        }
     }
 
     /// Acknowledges the deliveries that no takeover depends on. A batch may never become idle, and the broker stops
