@@ -15,7 +15,8 @@ import subprocess
 import sys
 import tempfile
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import closing, contextmanager
 from functools import partial
 from pathlib import Path
 
@@ -68,23 +69,28 @@ def hook(check: Check) -> Callable[[int], float]:
     return read
 
 
-def measure(check: Check, calls: int) -> None:
-    direct, governed, coding = Agent(check, "node", SERVER), Agent(check), hook(check)
+@contextmanager
+def governed_paths(check: Check) -> Iterator[dict[str, Callable[[int], float]]]:
+    """Yields a function for each kind of call, which makes one and returns its duration."""
+    governed, coding = Agent(check), hook(check)
     task = check.command("task", "open", "Echo the messages", "--agent", "desktop-agent")
     own_env, check.env = check.env, check.env | {"CONTROL_PLANE_TOKEN": task["token"]}
     in_task, check.env = Agent(check), own_env
-    paths: dict[str, Callable[[int], float]] = {
-        "direct": partial(ms, direct, "echo"),
-        "governed": partial(ms, governed, "everything__echo"),
-        "in a task": partial(ms, in_task, "everything__echo"),
-        "hook": coding,
-    }
-    took: dict[str, list[float]] = {name: [] for name in paths}
-    for number in range(WARM_UP + calls):
-        for name, call in paths.items():
-            took[name].append(call(number))
-    for agent in (direct, governed, in_task):
-        agent.close()
+    with closing(governed), closing(in_task):
+        yield {
+            "governed": partial(ms, governed, "everything__echo"),
+            "in a task": partial(ms, in_task, "everything__echo"),
+            "hook": coding,
+        }
+
+
+def measure(check: Check, calls: int) -> None:
+    with closing(Agent(check, "node", SERVER)) as direct, governed_paths(check) as governed:
+        paths: dict[str, Callable[[int], float]] = {"direct": partial(ms, direct, "echo"), **governed}
+        took: dict[str, list[float]] = {name: [] for name in paths}
+        for number in range(WARM_UP + calls):
+            for name, call in paths.items():
+                took[name].append(call(number))
     print(f"\n{calls} calls of each kind, alternating, one at a time; {os.cpu_count()} cores ({platform.machine()}), "
           f"load {os.getloadavg()[0]:.1f}; durability `process`\n")  # fmt: skip
     print(f"{'':<10}{'p50, ms':>10}{'p99, ms':>10}{'p50 ratio':>10}")
