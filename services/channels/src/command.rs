@@ -12,6 +12,8 @@ use serde_json::{Map, Value, json};
 static PLACEHOLDER: LazyLock<Regex> =
     LazyLock::new(|| Regex::new(r"\{([\w.-]+)(?::(\w+))?\}").expect("the expression is valid"));
 
+const PATH_SEPARATORS: [char; 2] = ['/', '\\'];
+
 /// The placeholder for the verified ID of a message's sender.
 pub(crate) const SENDER: &str = "sender";
 
@@ -33,7 +35,7 @@ pub struct Command {
     pub signal: Option<SignalName>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub execution: Option<String>,
-    /// For a webhook: names the request, such as `order-{data.id}`. Only the first request with a key runs.
+    /// For a webhook: names the request, such as `order-{data.id}`. At most one request with a key runs.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub key: Option<String>,
     /// The arguments, parameters or data. `{name}` inserts a placeholder, `{sender}`, or a webhook's field such as
@@ -282,7 +284,25 @@ fn fill_text(text: &str, sources: &[&Value]) -> Result<Value, String> {
         filled += &crate::text::of_value(value);
         filled += following;
     }
+    if text.contains(PATH_SEPARATORS) && count_parents(&filled) > count_parents(text) {
+        return Err("a value that is inserted into a path cannot contain `..`".to_owned());
+    }
     Ok(filled.into())
+}
+
+/// Counts the parts of a path or a URL that select the parent directory.
+fn count_parents(path: &str) -> usize {
+    let decoded = path
+        .to_ascii_lowercase()
+        .replace("%2e", ".")
+        .replace("%2f", "/")
+        .replace("%5c", "/");
+    // URL parsers ignore these characters.
+    let decoded = decoded.replace(['\t', '\r', '\n'], "");
+    let parts = decoded
+        .split(PATH_SEPARATORS)
+        .flat_map(|it| it.split(['?', '#']));
+    parts.filter(|it| *it == "..").count()
 }
 
 #[cfg(test)]
@@ -307,6 +327,22 @@ mod tests {
         assert_eq!(order.read("Order `A-1`?"), Some(json!({ "id": "A-1" })));
         for text in ["{a} {a}", "{a:date}", "{a", "{a.b}", "{sender}"] {
             assert!(Pattern::new(text).is_err(), "{text}");
+        }
+    }
+
+    #[test]
+    fn a_value_cannot_leave_the_directory_of_its_template() {
+        for (template, value, is_valid) in [
+            ("docs/{name}.md", "../private", false),
+            ("docs/{name}", "a\\..\\..", false),
+            ("docs/.{name}/index", ".", false),
+            ("https://example.com/docs/{name}", "%2E.?a", false),
+            ("../docs/{name}", "..", false),
+            ("../docs/{name}", "a/b..c", true),
+            ("Note: {name}", "see a/../b", true),
+        ] {
+            let filled = fill(&json!(template), &[&json!({ "name": value })]);
+            assert_eq!(filled.is_ok(), is_valid, "{template} {value}");
         }
     }
 

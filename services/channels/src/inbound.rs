@@ -9,6 +9,7 @@ use crate::{
     channel::{Channel, MESSAGES_PER_SENDER_MAX},
     intent::{Selection, Sender},
     providers::{Message, Received, Reply},
+    settings::Kind,
 };
 
 impl Channel {
@@ -125,7 +126,14 @@ impl Channel {
             .commands
             .iter()
             .filter(|it| it.guests || !is_guest);
-        let patterns: Vec<_> = allowed.map(|it| it.pattern.as_str()).collect();
+        let prefix = if self.settings.kind == Kind::GitHub {
+            format!("/{} ", self.name)
+        } else {
+            String::new()
+        };
+        let patterns: Vec<_> = allowed
+            .map(|it| format!("{prefix}{}", it.pattern))
+            .collect();
         if patterns.is_empty() {
             return "Describe your request in your own words.".to_owned();
         }

@@ -5,7 +5,7 @@ use contracts::{
     canonical::Digest,
     ids::{ExecutionId, PrincipalId},
     operations::intent::{CALL_STEP, MessageInput, REPLY_ACTION},
-    plan::Status,
+    plan::{Status, Verdict},
     problem::{Code, Problem},
     registry::OperationName,
 };
@@ -19,6 +19,9 @@ use crate::{
     providers::Message,
     text, thread,
 };
+
+/// A request that is rejected before it starts leaves its `key` to the next one. Each costs later ones a lookup.
+const REQUESTS_PER_KEY_MAX: usize = 10;
 
 #[derive(Clone, Copy)]
 pub enum Sender<'a> {
@@ -43,41 +46,78 @@ impl Channel {
         selection: Option<Selection<'_>>,
     ) -> Result<(), Problem> {
         let command = selection.as_ref().map(|it| it.command);
-        let key = idempotency_key(message, command)?;
+        let keys = idempotency_keys(message, command)?;
         let input = self.input(message, sender, selection.as_ref())?;
-        self.remember(self.execution_id(&key));
-        match self
-            .api
-            .call_with_key::<Value>(OperationName::IntentSubmit, &input, Some(&key))
-            .await
-        {
-            Err(failure) if failure.has_code(Code::Erased) => Ok(()),
-            Err(failure) if failure.has_code(Code::IdempotencyConflict) => {
-                match command.and_then(|it| it.key.as_ref()) {
-                    Some(_) => self.check_earlier(self.execution_id(&key)).await,
-                    // A redelivery differs from the stored intent after an edit of the channel.
-                    None => Ok(()),
+        for key in keys {
+            let id = self.execution_id(&key);
+            self.remember(id);
+            match self
+                .api
+                .call_with_key::<Value>(OperationName::IntentSubmit, &input, Some(&key))
+                .await
+            {
+                Err(failure) if failure.has_code(Code::Erased) => return Ok(()),
+                Err(failure) if failure.has_code(Code::IdempotencyConflict) => {
+                    // Without a `key`, this is a redelivery after an edit of the channel.
+                    if command.is_none_or(|it| it.key.is_none()) || self.keeps_key(id).await? {
+                        return Ok(());
+                    }
                 }
+                submitted => return submitted.map(drop).map_err(|it| problem(&it)),
             }
-            submitted => submitted.map(drop).map_err(|it| problem(&it)),
         }
+        let detail =
+            format!("{REQUESTS_PER_KEY_MAX} requests with this `key` were denied: use another key");
+        Err(Problem::new(Code::IdempotencyConflict, detail))
     }
 
-    /// A sender must not take it as a success if the request with the same `key` has failed.
-    async fn check_earlier(&self, id: ExecutionId) -> Result<(), Problem> {
-        let earlier = client::calls::execution(&self.api, id, None)
-            .await
-            .map_err(|it| problem(&it))?;
-        if matches!(earlier.execution.status, Status::Rejected | Status::Failed) {
+    /// Returns whether an earlier request makes one with the same `key` a duplicate. Fails if its sender must not take that
+    /// as a success.
+    async fn keeps_key(&self, id: ExecutionId) -> Result<bool, Problem> {
+        let found = client::calls::execution(&self.api, id, None).await;
+        let earlier = found.map_err(|it| problem(&it))?.execution;
+        if earlier.status == Status::Rejected {
+            return Ok(false);
+        }
+        if earlier.status == Status::Failed {
             let detail = format!(
                 "execution {id} has the same `key`, and did not succeed: retry it, or use another key"
             );
             return Err(Problem::new(Code::IdempotencyConflict, detail));
         }
+        if earlier.verdict.is_none_or(|it| it == Verdict::Blocked) {
+            let detail = format!(
+                "execution {id} has the same `key`, and may still be denied: send this request again later"
+            );
+            return Err(Problem::new(Code::ServiceUnavailable, detail));
+        }
         self.warn(&format!(
             "ignored a request with the same `key` as execution {id}"
         ));
-        Ok(())
+        Ok(true)
+    }
+
+    /// Returns the request that has a signal's `key`.
+    async fn keyed_execution(
+        &self,
+        event: &Message,
+        command: &Command,
+    ) -> Result<ExecutionId, Problem> {
+        let mut absence = Problem::new(
+            Code::ExecutionNotFound,
+            "no request has this `key` yet: send the signal again later",
+        );
+        for key in idempotency_keys(event, Some(command))? {
+            let id = self.execution_id(&key);
+            match client::calls::execution(&self.api, id, None).await {
+                Ok(found) if found.execution.status == Status::Rejected => {}
+                Ok(_) => return Ok(id),
+                Err(failure) if failure.has_code(Code::Erased) => absence = problem(&failure),
+                Err(failure) if failure.has_code(Code::ExecutionNotFound) => break,
+                Err(failure) => return Err(problem(&failure)),
+            }
+        }
+        Err(absence)
     }
 
     pub(crate) async fn signal(
@@ -90,7 +130,7 @@ impl Channel {
             Some(template) => {
                 command::fill(&json!(template), &[&event.payload]).map_err(invalid)?
             }
-            None => json!(self.execution_id(&idempotency_key(event, Some(command))?)),
+            None => json!(self.keyed_execution(event, command).await?),
         };
         let data = command
             .arguments(&selection.placeholders, &event.payload)
@@ -100,15 +140,7 @@ impl Channel {
             .api
             .call::<Value>(OperationName::ExecutionSignal, &input)
             .await;
-        match sent {
-            Err(failure) if command.key.is_some() && failure.has_code(Code::ExecutionNotFound) => {
-                Err(Problem::new(
-                    Code::ExecutionNotFound,
-                    "no request has this `key` yet: send the signal again later",
-                ))
-            }
-            sent => sent.map(drop).map_err(|it| problem(&it)),
-        }
+        sent.map(drop).map_err(|it| problem(&it))
     }
 
     fn execution_id(&self, key: &str) -> ExecutionId {
@@ -185,7 +217,8 @@ impl Channel {
     }
 }
 
-fn idempotency_key(message: &Message, command: Option<&Command>) -> Result<String, Problem> {
+/// Returns the keys that a request tries, in order.
+fn idempotency_keys(message: &Message, command: Option<&Command>) -> Result<Vec<String>, Problem> {
     let name = match command.and_then(|it| it.key.as_ref()) {
         Some(template) => {
             let key = command::fill(&json!(template), &[&message.payload]).map_err(invalid)?;
@@ -193,7 +226,9 @@ fn idempotency_key(message: &Message, command: Option<&Command>) -> Result<Strin
         }
         None => format!("message {}", message.id),
     };
-    Ok(Digest::of(name.as_bytes()).to_string())
+    let first = Digest::of(name.as_bytes());
+    let later = (2..=REQUESTS_PER_KEY_MAX).map(|number| format!("{first}-{number}"));
+    Ok(std::iter::once(first.to_string()).chain(later).collect())
 }
 
 /// Verified values are quoted, as a user would quote them.

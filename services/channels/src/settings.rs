@@ -154,9 +154,14 @@ impl Settings {
                 }
             }
             if required.is_none() && field != "apiUrl" && !provider.optional.contains(&field) {
+                let needed = provider
+                    .required
+                    .iter()
+                    .map(|(name, meaning)| format!("`{name}` to {meaning}"));
+                let needed = needed.collect::<Vec<_>>().join(", and ");
                 return Err(Invalid::new(
                     field,
-                    format!("`{field}` does not apply to this kind of channel"),
+                    format!("`{field}` does not apply to this kind of channel: set {needed}"),
                 ));
             }
             let is_reference =
@@ -264,7 +269,7 @@ mod tests {
             ("secret", json!(""), "set `secret`"),
             ("token", json!("hunter2"), "is a secret"),
             ("token", json!("${A:-hunter2}"), "is a secret"),
-            ("appToken", json!("${A}"), "does not apply"),
+            ("appToken", json!("${A}"), "of channel: set `secret`"),
             ("users", json!({ "a-login": "ann" }), "numeric"),
             ("guest", json!("visitor"), "guests: true"),
             ("apiUrl", json!("http://example.com"), "https:"),

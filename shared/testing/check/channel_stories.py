@@ -190,6 +190,7 @@ class ChannelCheck(Check):
         self.converse(comment("/github order missing"), "no such record")
         for hidden in (comment("/github customer missing"), comment("/github order missing", private=False)):
             expect("record" not in str(self.converse(hidden, "did not finish")), "an error has bypassed policy")
+        self.converse(comment("/github help"), "/github order")
         task = self.ask("task.get", taskId=self.execution("G-1")["taskId"])
         expect('"closed"' in json.dumps(task), "the task of a single message stays open", str(task))
 
@@ -232,8 +233,22 @@ class ChannelCheck(Check):
         self.remote.post(sent.thread, "done")
         self.send(paid)
         self.send(webhook("invoice.sent", invoice="I-1"))
-        self.converse(webhook("invoice.sent", invoice=5), "denied")
-        self.send(webhook("invoice.sent", invoice=5), 409)
+
+    def keys(self) -> None:
+        invalid, corrected = webhook("invoice.sent", invoice=5), webhook("invoice.sent", invoice="5")
+        self.converse(invalid, "denied")
+        self.send(webhook("invoice.settled", invoice="5"), 404)
+        self.converse(corrected, "accepted")
+        self.send(webhook("invoice.settled", invoice="5"))
+        self.remote.post(corrected.thread, "done")
+        before = len(self.executions("invoice.sent"))
+        for repeated in (invalid, corrected, webhook("invoice.sent", invoice="5")):
+            self.send(repeated)
+        expect(len(self.executions("invoice.sent")) == before, "a key was used twice")
+        cancelled = self.converse(webhook("invoice.sent", invoice="6"), "accepted")["data"]["executionId"]
+        self.command("--as", "admin", "execution", "cancel", cancelled)
+        self.remote.post(cancelled, "did not finish")
+        self.send(webhook("invoice.sent", invoice="6"), 409)
 
     def socket_mode(self) -> None:
         def exchange(socket: Any, kind: str, payload: Json) -> None:
@@ -382,6 +397,7 @@ def main() -> int:
             ("commands shape their arguments and replies", check.commands),
             ("a thread is a task, which can be erased", check.threads),
             ("webhooks start a playbook and signal it", check.signals),
+            ("only a request that has started uses up its key", check.keys),
             ("a refund is paid once through three crashes", check.refund),
             ("a corrected refund is paid once through a crash during the payment", check.interrupted_payment),
             ("a lost reply reverses only unfinished work, and can be retried", check.rollbacks),

@@ -18,7 +18,7 @@ pub static PROVIDER: Provider = Provider {
         ("token", "a token that can write issue comments"),
     ],
     optional: &[],
-    sender: "the numeric ID from `https://api.github.com/users/LOGIN`, because a login can pass to someone else",
+    sender: "the numeric ID, in quotes, from `https://api.github.com/users/LOGIN`, because a login can pass to someone else",
     is_sender: is_numeric,
     receive,
     api_url: "https://api.github.com",

@@ -18,7 +18,7 @@ pub static PROVIDER: Provider = Provider {
         ("token", "the bot's token"),
     ],
     optional: &[],
-    sender: "the numeric user ID",
+    sender: "the numeric user ID, in quotes",
     is_sender: is_numeric,
     receive,
     api_url: "https://api.telegram.org",

@@ -19,7 +19,10 @@ use crate::text::{without_links, without_quotations};
 pub static PROVIDER: Provider = Provider {
     required: &[
         ("token", "the account's auth token"),
-        ("url", "the webhook's address, as configured at Twilio"),
+        (
+            "url",
+            "the webhook's public address at Twilio, such as `https://HOST/channels/NAME`",
+        ),
     ],
     optional: &[],
     sender: whatsapp::PHONE_NUMBER,
