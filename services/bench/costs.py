@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Counts the broker traffic of each kind of call, and fails if a count is 10% above its value in `counts.json`.
+"""Counts the broker traffic of each kind of call, and fails if a count is 10% above its value in `costs.json`.
 
 The counts come from the broker's protocol trace, so they apply to any build. A slow machine only adds traffic, so the
 check uses the lowest count of several calls, and `--update` stores the median. Traffic that depends on time is omitted:
@@ -121,7 +121,7 @@ def main() -> int:
     arguments = parser.parse_args()
     if not node("the counts"):
         return 0
-    with tempfile.TemporaryDirectory(prefix="counts-") as root:
+    with tempfile.TemporaryDirectory(prefix="costs-") as root:
         check = Check(arguments.binaries.resolve(), Path(root).resolve())
         parts: list[tuple[str, Callable[[], None]]] = [
             ("the control plane is running", partial(start_with_trace, check)),
