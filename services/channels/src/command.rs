@@ -116,6 +116,13 @@ impl Command {
             (None, ..) => return Err("`execution` requires `signal`".to_owned()),
             (Some(_), ..) => return Err("`signal` requires either `key` or `execution`".to_owned()),
         }
+        if self
+            .key
+            .as_ref()
+            .is_some_and(|it| !PLACEHOLDER.is_match(it))
+        {
+            return Err("`key` is the same for every event, so only one would run: insert a field, such as `{data.id}`".to_owned());
+        }
         match self.trusted.iter().find(|it| !self.inserts(it)) {
             Some(name) => Err(format!(
                 "`{name}` is in `trusted`, but `with` has no `{{{name}}}`"
@@ -263,6 +270,20 @@ pub(crate) fn fill(template: &Value, sources: &[&Value]) -> Result<Value, String
     }
 }
 
+/// Fills a `key`. Unrelated events would share one that has an empty field.
+pub(crate) fn fill_key(template: &str, payload: &Value) -> Result<Value, String> {
+    for found in PLACEHOLDER.captures_iter(template) {
+        let value = field(&found[1], &[payload])?;
+        if value.is_null() || value.as_str().is_some_and(|it| it.trim().is_empty()) {
+            return Err(format!(
+                "`{}` is part of the `key`, and cannot be empty",
+                &found[1]
+            ));
+        }
+    }
+    fill_text(template, &[payload])
+}
+
 fn fill_known(template: &Value, source: &Value) -> Value {
     match template.as_object() {
         Some(fields) => fields
@@ -344,6 +365,23 @@ mod tests {
             let filled = fill(&json!(template), &[&json!({ "name": value })]);
             assert_eq!(filled.is_ok(), is_valid, "{template} {value}");
         }
+    }
+
+    #[test]
+    fn a_key_must_distinguish_events() {
+        let entry = json!({ "match": "paid", "call": "shop/store", "key": "data.id" });
+        let command: Command = serde_json::from_value(entry).unwrap();
+        assert!(command.validate(true).unwrap_err().contains("`{data.id}`"));
+        for id in [json!(null), json!(""), json!(" ")] {
+            assert!(
+                fill_key("order-{id}", &json!({ "id": id })).is_err(),
+                "{id}"
+            );
+        }
+        assert_eq!(
+            fill_key("order-{id}", &json!({ "id": 0 })).unwrap(),
+            "order-0"
+        );
     }
 
     #[test]

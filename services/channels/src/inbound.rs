@@ -126,7 +126,7 @@ impl Channel {
             .commands
             .iter()
             .filter(|it| it.guests || !is_guest);
-        let prefix = if self.settings.kind == Kind::GitHub {
+        let prefix = if matches!(self.settings.kind, Kind::GitHub | Kind::Telegram) {
             format!("/{} ", self.name)
         } else {
             String::new()

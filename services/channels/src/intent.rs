@@ -81,7 +81,7 @@ impl Channel {
         }
         if earlier.status == Status::Failed {
             let detail = format!(
-                "execution {id} has the same `key`, and did not succeed: retry it, or use another key"
+                "execution {id} has the same `key`, and did not succeed: run `controlplane execution retry {id}`, or use another key"
             );
             return Err(Problem::new(Code::IdempotencyConflict, detail));
         }
@@ -221,7 +221,7 @@ impl Channel {
 fn idempotency_keys(message: &Message, command: Option<&Command>) -> Result<Vec<String>, Problem> {
     let name = match command.and_then(|it| it.key.as_ref()) {
         Some(template) => {
-            let key = command::fill(&json!(template), &[&message.payload]).map_err(invalid)?;
+            let key = command::fill_key(template, &message.payload).map_err(invalid)?;
             format!("key {}", text::of_value(&key))
         }
         None => format!("message {}", message.id),

@@ -149,7 +149,8 @@ class ChannelCheck(Check):
             mention("order N-1", bot_id="B1"),
             mention("order N-1", edited={"ts": "1"}),
             telegram("order N-1", forward_origin={"type": "hidden_user"}),
-            telegram("order N-1", chat={"id": -1, "type": "group"}),
+            telegram("order N-1", kind="group"),
+            telegram("/weather N-1", kind="group"),
             whatsapp("order N-1", context={"forwarded": True}),
             twilio("order N-1", From=senders.PHONE),
             webhook("unknown.N-1"),
@@ -186,6 +187,10 @@ class ChannelCheck(Check):
     def commands(self) -> None:
         self.converse(comment("/github find C-1\r\n> quoted", private=False), "It is C-1%0A%3E%20quoted")
         self.converse(comment("/github touch C-2", private=False), "is done")
+        self.converse(telegram("/order@shop_bot U-1"), "found: U-1")
+        self.converse(telegram("/order U-2", kind="group"), "found: U-2")
+        self.converse(telegram("/telegram@shop_bot order U-3", kind="group"), "found: U-3")
+        self.converse(telegram("/order@other_bot U-4", kind="group"), "/telegram order")
         self.converse(telegram("me", 4711), "found: 4711")
         self.converse(comment("/github order missing"), "no such record")
         for hidden in (comment("/github customer missing"), comment("/github order missing", private=False)):

@@ -57,12 +57,7 @@ fn read(update: &Value, request: &Request<'_>) -> Option<Message> {
         return None;
     }
     let is_private = text_at(message, "/chat/type")? == "private";
-    let addressed = |words: &str| match after_command(words, request.channel) {
-        Some(rest) => Some(rest.to_owned()),
-        None if !is_private => None,
-        None if words == "/start" => Some(String::new()),
-        None => Some(words.strip_prefix('/').unwrap_or(words).to_owned()),
-    };
+    let addressed = |words: &str| addressed_words(words, is_private, request);
     let chat = number_at(message, "/chat/id")?.to_string();
     let id = number_at(message, "/message_id")?;
     // Another bot numbers the messages of the same private chat from 1 again.
@@ -84,15 +79,29 @@ fn read(update: &Value, request: &Request<'_>) -> Option<Message> {
     })
 }
 
-/// Telegram's commands have no hyphens, and its clients may append `@` and the bot's name.
-fn after_command<'a>(text: &'a str, channel: &str) -> Option<&'a str> {
-    let (first, rest) = text.split_once(char::is_whitespace).unwrap_or((text, ""));
-    let name = first
-        .strip_prefix('/')?
-        .split('@')
-        .next()?
-        .replace('_', "-");
-    name.eq_ignore_ascii_case(channel).then(|| rest.trim())
+/// Returns the part of a message that is meant for this channel. An empty one requests help.
+fn addressed_words(text: &str, is_private: bool, request: &Request<'_>) -> Option<String> {
+    let Some(command) = text.strip_prefix('/') else {
+        return is_private.then(|| text.to_owned());
+    };
+    let (first, rest) =
+        command.split_at(command.find(char::is_whitespace).unwrap_or(command.len()));
+    let (name, bot) = first.split_once('@').unwrap_or((first, ""));
+    // Telegram's commands have no hyphens.
+    if name.replace('_', "-").eq_ignore_ascii_case(request.channel) {
+        return Some(rest.trim().to_owned());
+    }
+    let commands = request.settings.commands.iter();
+    let mut names = commands.filter_map(|it| it.pattern.split_whitespace().next());
+    if !is_private && !names.any(|it| it.eq_ignore_ascii_case(name)) {
+        return None;
+    }
+    // The bot's own name is unknown, and another one in the group may have the same command.
+    let is_ambiguous = !is_private && !bot.is_empty();
+    if is_ambiguous || command == "start" {
+        return Some(String::new());
+    }
+    Some(format!("{name}{rest}"))
 }
 
 /// The positions of entities are in UTF-16 code units.

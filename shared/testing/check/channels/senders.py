@@ -84,9 +84,9 @@ def issue(text: str) -> Delivery:
     return hub("github", urlencode({"payload": json.dumps(payload)}), similar.thread)
 
 
-def telegram(text: str, sender: int = 1, **fields: Any) -> Delivery:
+def telegram(text: str, sender: int = 1, kind: str = "private", **fields: Any) -> Delivery:
     number = next(numbers)
-    chat = {"id": number, "type": "private"}
+    chat = {"id": number, "type": kind}
     message = {"message_id": number, "from": {"id": sender, "is_bot": False}, "chat": chat, "text": text} | fields
     body = json.dumps({"update_id": number, "message": message})
     return Delivery("telegram", body, {"X-Telegram-Bot-Api-Secret-Token": SECRET}, f'"chat_id": {number}')
