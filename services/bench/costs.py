@@ -117,7 +117,7 @@ def compare(check: Check, arguments: argparse.Namespace) -> None:
 
 def main() -> int:
     parser = options(__doc__)
-    parser.add_argument("--update", action="store_true", help="store the counts; use an idle machine")
+    parser.add_argument("--update", action="store_true", help="store the counts; use a debug build, as CI does")
     arguments = parser.parse_args()
     if not node("the counts"):
         return 0
