@@ -14,9 +14,9 @@
     1.587  task 019cad98-a533-7957-8adb-7ce56564362f v3: `shop/look`, call 1 is recorded
     1.587  e22 v8: `poll` is evaluated: Autonomous
     1.587  e22 v9: `polls` is evaluated: Autonomous
-    1.587  e22 v10: batch `polls` starts with 2 items
     1.587  task 019cad98-a533-7957-8adb-7ce56564362f v4: `core.date/wait`, call 2 is recorded
-    1.587  e22 v11: `until` is evaluated: Autonomous
+    1.587  e22 v10: `until` is evaluated: Autonomous
+    1.587  e22 v11: batch `polls` starts with 2 items
     1.587  e22 v12: `poll` starts, attempt 1
     1.587  the worker receives `poll`, attempt 1
     1.587  e22 v13: `polls-0` needs a new verdict: InputsKnown

@@ -39,14 +39,14 @@
    14.526  e1 v5: `look` needs a new verdict: PolicyChanged
    14.528  e3 v8: `change` is evaluated: Assist
    14.528  e2 v10: `note` is evaluated: Autonomous
-   14.530  e2 v11: `note` starts, attempt 1
+   14.528  e2 v11: `note` starts, attempt 1
+   14.530  the worker receives `note`, attempt 1
+   14.532  the worker performs `note`
    14.532  e3 v9: `look` is evaluated: Autonomous
    14.532  e1 v6: `look` is evaluated: Assist
-   14.535  the worker receives `note`, attempt 1
-   14.537  the worker performs `note`
-   14.539  e2 v12: `note` completes, attempt 1
-   14.569  e2 v13: the execution completes
-   14.590  e1 v7: `look` waits for approval
+   14.535  e1 v7: `look` waits for approval
+   14.536  e2 v12: `note` completes, attempt 1
+   14.566  e2 v13: the execution completes
    14.762  e3 v10: `change` waits for approval
    14.762  e3 v11: `look` starts, attempt 1
    14.762  executor-2 crashes after its next dispatch
@@ -75,9 +75,9 @@
    17.282  the worker performs `note`
    17.284  e1 v16: `note` completes, attempt 1
    17.284  e1 v17: the execution completes
-   74.826  e3 v15: `look` fails, attempt 1, with TIMEOUT: outcome unknown, will be retried
-   75.152  e3 v16: `look` starts, attempt 2
-   75.152  the worker receives `look`, attempt 2
-   75.154  the worker performs `look`
-   75.156  e3 v17: `look` completes, attempt 2
-   75.156  e3 v18: the execution completes
+   74.822  e3 v15: `look` fails, attempt 1, with TIMEOUT: outcome unknown, will be retried
+   75.148  e3 v16: `look` starts, attempt 2
+   75.148  the worker receives `look`, attempt 2
+   75.150  the worker performs `look`
+   75.152  e3 v17: `look` completes, attempt 2
+   75.152  e3 v18: the execution completes
