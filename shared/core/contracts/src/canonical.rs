@@ -12,9 +12,9 @@ mod writer;
 
 use std::{fmt, io, str::FromStr};
 
+use ring::digest::{Context, SHA256};
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
-use sha2::{Digest as _, Sha256};
 
 use self::writer::CanonicalWriter;
 use crate::text;
@@ -89,18 +89,33 @@ impl Digest {
     }
 
     pub fn of(bytes: &[u8]) -> Self {
-        Self(Sha256::digest(bytes).into())
+        Self::of_joined([bytes])
+    }
+
+    /// Returns the digest of the pieces' concatenation.
+    pub(crate) fn of_joined<'a>(pieces: impl IntoIterator<Item = &'a [u8]>) -> Self {
+        let mut hasher = Context::new(&SHA256);
+        for piece in pieces {
+            hasher.update(piece);
+        }
+        Self::finish(hasher)
+    }
+
+    fn finish(hasher: Context) -> Self {
+        let mut bytes = [0; 32];
+        bytes.copy_from_slice(hasher.finish().as_ref());
+        Self(bytes)
     }
 
     /// Returns the digest of a list of parts. Each part is prefixed with its length, so different lists never
     /// produce the same hash input.
     pub fn of_parts<'a>(parts: impl IntoIterator<Item = &'a [u8]>) -> Self {
-        let mut hasher = Sha256::new();
+        let mut hasher = Context::new(&SHA256);
         for part in parts {
-            hasher.update((part.len() as u64).to_be_bytes());
+            hasher.update(&(part.len() as u64).to_be_bytes());
             hasher.update(part);
         }
-        Self(hasher.finalize().into())
+        Self::finish(hasher)
     }
 
     /// Returns the digest of the canonical JSON of `value`.

@@ -7,7 +7,6 @@
 use std::{borrow::Cow, collections::BTreeMap, fmt::Write as _, str::FromStr};
 
 use bytes::Bytes;
-use sha2::{Digest as _, Sha256};
 
 use crate::{
     canonical::Digest,
@@ -372,10 +371,7 @@ pub fn hash_message<'a>(
         }
     }
     head.push('\n');
-    let mut hasher = Sha256::new();
-    hasher.update(head);
-    hasher.update(stored_payload);
-    Digest::from_bytes(hasher.finalize().into())
+    Digest::of_joined([head.as_bytes(), stored_payload])
 }
 
 /// Percent-encodes space, `"`, `%` and everything outside U+0021 to U+007E, as the `CloudEvents`

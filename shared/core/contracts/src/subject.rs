@@ -11,8 +11,6 @@ use std::{
     sync::Arc,
 };
 
-use sha2::{Digest as _, Sha256};
-
 use crate::{
     canonical::Digest,
     event::EventName,
@@ -127,7 +125,7 @@ pub struct Shard(u8);
 
 impl Shard {
     pub fn of(id: &str) -> Self {
-        let [first, ..] = <[u8; 32]>::from(Sha256::digest(id.as_bytes()));
+        let [first, ..] = *Digest::of(id.as_bytes()).bytes();
         Self(first >> 2)
     }
 
