@@ -44,7 +44,7 @@ pub async fn run(
     positions: watch::Receiver<Positions>,
     prints_reports: bool,
 ) {
-    let mut shipper = Shipper::new(archiver);
+    let mut shipper = Shipper::new(archiver).with_cache(host.journal.read_cache());
     let (has_shipped, first_shipment) = watch::channel(false);
     tokio::select! {
         () = follow(host, archiver, &mut shipper, positions, &has_shipped, prints_reports) => {}

@@ -75,7 +75,10 @@ mod versions;
 mod worker_connections;
 mod write_errors;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 use async_trait::async_trait;
 use bytes::Bytes;
@@ -122,6 +125,7 @@ use crate::{
     legacy_budgets::LegacyBudgetTotals,
     object::ObjectError,
     presence::Presence,
+    read_cache::ReadCache,
     request::{Reply, Request, RequestError, Requests},
     stored::{Entry, Raw},
     tail::{Scope, Tail, TailError},
@@ -279,6 +283,10 @@ impl Streams for JetStreamJournal {
     ) -> Result<Vec<(u64, crate::inbox::InboxRejection)>, Unavailable> {
         let hidden = self.confirmed_hidden().await?;
         inbox::rejections(&self.link, &hidden, workspace, after, max).await
+    }
+
+    fn read_cache(&self) -> Arc<ReadCache> {
+        Arc::clone(&self.read_cache)
     }
 
     fn stream_count(&self) -> StreamCount {

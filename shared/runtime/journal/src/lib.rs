@@ -9,7 +9,7 @@
 //! * [`delivery`], [`tail`]: durable consumption with acknowledgments, and live tailing without them
 //! * [`erased`], `stub`: the stubs that replace erased events; `hidden`: erased events whose bytes still exist
 //! * [`archive`]: long-term storage for events purged from the streams, read through the same interface
-//! * [`generation`]: the archive and the continuous backup in a directory or a bucket
+//! * [`generation`]: the archive and the continuous backup in a directory or a bucket; [`read_cache`]: its input
 //! * [`timer`], [`object`], [`request`]: timers, large payloads and request-reply
 //! * [`turn`]: how a busy writer pauses so that another writer can append
 //! * [`inbox`]: messages queued in the broker for intake, and those that intake rejected
@@ -39,6 +39,7 @@ pub mod memory;
 pub mod object;
 pub mod permissions;
 pub mod presence;
+pub mod read_cache;
 pub mod request;
 pub mod stored;
 mod stub;
@@ -49,6 +50,7 @@ pub mod turn;
 use std::{
     collections::{BTreeMap, BTreeSet},
     error::Error,
+    sync::Arc,
 };
 
 use async_trait::async_trait;
@@ -279,6 +281,11 @@ pub trait Streams: Send + Sync {
 
     /// Tails the log, starting after the given positions. A position past the end of its stream is rejected.
     async fn tail(&self, after: &Positions, scope: Scope) -> Result<Box<dyn Tail>, TailError>;
+
+    /// Returns the cache that tails of whole streams fill for the backup.
+    fn read_cache(&self) -> Arc<read_cache::ReadCache> {
+        Arc::default()
+    }
 
     /// Joins a durable consumer, creating it if it does not exist.
     async fn consume(&self, spec: ConsumerSpec) -> Result<Box<dyn Deliveries>, Unavailable>;

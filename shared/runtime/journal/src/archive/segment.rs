@@ -4,6 +4,7 @@
 //! Each block is compressed and protected separately, so reading one execution reads a small range of the file.
 
 use std::{
+    borrow::Borrow,
     collections::{BTreeMap, BTreeSet, HashMap, btree_map},
     ops::Range,
 };
@@ -99,7 +100,7 @@ impl Contents {
 pub(crate) fn encode_segment(
     cipher: &Cipher,
     name: &str,
-    messages: &[StoredMessage],
+    messages: &[impl Borrow<StoredMessage>],
 ) -> Result<Bytes, storage::Error> {
     encode_blocks(cipher, name, into_blocks(messages))
 }
@@ -154,10 +155,10 @@ fn encode_blocks(
 }
 
 /// Orders the messages by their aggregate's first sequence, and divides them into blocks.
-fn into_blocks(messages: &[StoredMessage]) -> Vec<Vec<&StoredMessage>> {
+fn into_blocks(messages: &[impl Borrow<StoredMessage>]) -> Vec<Vec<&StoredMessage>> {
     let mut starts = HashMap::new();
     let mut ordered = BTreeMap::new();
-    for message in messages {
+    for message in messages.iter().map(Borrow::borrow) {
         let prefix = parse_event_subject(&message.raw.subject).map(|(prefix, _)| prefix);
         let start = *starts.entry(prefix).or_insert(message.sequence);
         ordered.insert((start, message.sequence), message);

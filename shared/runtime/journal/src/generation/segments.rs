@@ -1,6 +1,7 @@
 //! Reads and writes the segments and large payloads of a generation.
 
 use std::{
+    borrow::Borrow,
     ops::Range,
     panic::resume_unwind,
     sync::{Arc, Mutex, MutexGuard, PoisonError},
@@ -55,7 +56,7 @@ impl Generation {
     pub(crate) async fn write_segment(
         &self,
         name: &str,
-        messages: Vec<StoredMessage>,
+        messages: Vec<impl Borrow<StoredMessage> + Send + 'static>,
     ) -> Result<(), StorageError> {
         let bytes = self
             .offload(name, move |cipher, name| {

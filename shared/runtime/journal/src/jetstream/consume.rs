@@ -164,6 +164,7 @@ impl JetStreamJournal {
             missing_consumers: self.missing_consumers.clone(),
             tier: Arc::clone(&self.tier),
             overlay: Arc::clone(&self.overlay),
+            read_cache: Arc::clone(&self.read_cache),
         }
     }
 

@@ -237,12 +237,7 @@ impl JetStreamJournal {
         stream: StreamId,
         found: Vec<StoredMessage>,
     ) -> Result<Vec<Entry>, Unavailable> {
-        let view = self.view().await?;
-        if found.len() >= OFFLOAD_BATCH_MIN
-            && !found
-                .iter()
-                .any(|it| it.has_external_payload() || view.may_hide(&it.raw.subject))
-        {
+        if self.should_offload(&found).await? {
             return Ok(Decoding::offload(stream, found).entries().await);
         }
         self.decode_inline(stream, found).await
@@ -270,20 +265,21 @@ impl JetStreamJournal {
     pub(super) async fn decode_pushed(
         &self,
         stream: StreamId,
-        pushed: Vec<PushedMessage>,
+        pushed: Vec<StoredMessage>,
+        pending: u64,
     ) -> Result<Decoding, Unavailable> {
-        let pending = pushed.last().map_or(0, |last| last.metadata.pending);
-        let is_large = pending >= CATCH_UP_PENDING_MIN && pushed.len() >= OFFLOAD_BATCH_MIN;
-        let view = self.view().await?;
-        if is_large
-            && !pushed
-                .iter()
-                .any(|it| it.has_external_payload() || view.may_hide(&it.message.subject))
-        {
+        if pending >= CATCH_UP_PENDING_MIN && self.should_offload(&pushed).await? {
             return Ok(Decoding::offload(stream, pushed));
         }
-        let found = pushed.into_iter().map(StoredMessage::from).collect();
-        Ok(Decoding::Done(self.decode_inline(stream, found).await?))
+        Ok(Decoding::Done(self.decode_inline(stream, pushed).await?))
+    }
+
+    /// Returns whether a batch is large, and can be decoded without further reads.
+    async fn should_offload(&self, found: &[StoredMessage]) -> Result<bool, Unavailable> {
+        let view = self.view().await?;
+        let needs_read =
+            |it: &StoredMessage| it.has_external_payload() || view.may_hide(&it.raw.subject);
+        Ok(found.len() >= OFFLOAD_BATCH_MIN && !found.iter().any(needs_read))
     }
 
     /// Decodes a message or its stub, first loading its payload if it is stored separately. The caller adds the storage
@@ -354,13 +350,8 @@ pub(super) enum Decoding {
 }
 
 impl Decoding {
-    fn offload<T>(stream: StreamId, found: Vec<T>) -> Self
-    where
-        T: Send + 'static,
-        StoredMessage: From<T>,
-    {
-        let decode = move |it: T| StoredMessage::from(it).decode(stream);
-        let decode = move || found.into_iter().map(decode).collect();
+    fn offload(stream: StreamId, found: Vec<StoredMessage>) -> Self {
+        let decode = move || found.into_iter().map(|it| it.decode(stream)).collect();
         Self::Offloaded(spawn_blocking(decode))
     }
 

@@ -30,7 +30,7 @@ use super::{
 use crate::{
     Streams as _, Unavailable,
     layout::event_filter,
-    stored::Entry,
+    stored::{Entry, StoredMessage},
     tail::{Scope, Tail, TailError},
 };
 
@@ -238,7 +238,7 @@ impl Follower {
                     None => break BatchEnd::Wait,
                 }
             };
-            self.forward(run).await?;
+            self.forward(run, pushed.epoch).await?;
             match batch_end {
                 BatchEnd::Wait => {}
                 BatchEnd::Gap(arrived) => {
@@ -247,7 +247,7 @@ impl Follower {
                     }
                     let mut run = MessageBatch::after(self.cursor, self.version);
                     run.push(arrived);
-                    self.forward(run).await?;
+                    self.forward(run, pushed.epoch).await?;
                 }
                 BatchEnd::Control(control) => {
                     let is_idle = pushed.respond(control).await?;
@@ -319,17 +319,24 @@ impl Follower {
         Ok(())
     }
 
-    async fn forward(&mut self, run: MessageBatch) -> Result<(), CallError> {
+    async fn forward(&mut self, run: MessageBatch, epoch: u64) -> Result<(), CallError> {
         let MessageBatch {
             messages: arrived,
             cursor: reached,
             version,
             mut bytes,
         } = run;
-        if arrived.is_empty() {
+        let Some(pending) = arrived.last().map(|it| it.metadata.pending) else {
             return Ok(());
+        };
+        let arrived: Vec<_> = arrived.into_iter().map(StoredMessage::from).collect();
+        if self.filters.is_empty() {
+            self.journal.read_cache.add(self.stream, epoch, &arrived);
         }
-        let entries = self.journal.decode_pushed(self.stream, arrived).await;
+        let entries = self
+            .journal
+            .decode_pushed(self.stream, arrived, pending)
+            .await;
         let entries = entries.map_err(|error| client_error(&error))?;
         if let Decoding::Done(entries) = &entries {
             // Recompute the size to include payloads that were loaded from the object store.

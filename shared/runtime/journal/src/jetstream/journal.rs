@@ -20,7 +20,10 @@ use super::{
     tier::Tier,
     time::BrokerTime,
 };
-use crate::{Unavailable, archive::WindowSize, broker::Durability, layout::StreamCount};
+use crate::{
+    Unavailable, archive::WindowSize, broker::Durability, layout::StreamCount,
+    read_cache::ReadCache,
+};
 
 /// The limit on in-flight read responses for this process, in units of `PAGE_BYTES`. The broker closes a connection
 /// with 64 MiB of pending data, and each process reads many histories concurrently.
@@ -44,6 +47,7 @@ pub struct JetStreamJournal {
     pub(super) missing_consumers: MissingConsumers,
     pub(super) tier: Arc<Tier>,
     pub(super) overlay: Arc<Overlay>,
+    pub(super) read_cache: Arc<ReadCache>,
 }
 
 impl JetStreamJournal {
@@ -85,6 +89,7 @@ impl JetStreamJournal {
             missing_consumers: MissingConsumers::default(),
             tier: Arc::default(),
             overlay: Arc::default(),
+            read_cache: Arc::default(),
         })
     }
 }

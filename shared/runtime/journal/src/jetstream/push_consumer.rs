@@ -31,6 +31,8 @@ pub(super) struct PushConsumer {
     link: Link,
     reconnections: Reconnections,
     subscriber: Subscriber,
+    /// The connection epoch in which all of its messages are received.
+    pub epoch: u64,
     /// The last consumer sequence received.
     received: u64,
     /// The sequence at which reading starts. It is later than requested if those messages were purged.
@@ -92,12 +94,14 @@ impl PushConsumer {
         filters: &[String],
     ) -> Result<Self, CallError> {
         let reconnections = link.reconnections();
+        let epoch = link.epoch();
         let (inbox, subscriber) = link.inbox("").await?;
         let created = create(link, stream, after, filters, &inbox).await?;
         Ok(Self {
             link: link.clone(),
             reconnections,
             subscriber,
+            epoch,
             received: 0,
             start_sequence: created.delivered.stream_seq + 1,
             pending: created.num_pending,

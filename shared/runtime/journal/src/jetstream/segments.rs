@@ -1,6 +1,7 @@
 //! Reads archived events from the storage, and copies live events to it.
 
 use std::{
+    borrow::Borrow,
     collections::{BTreeMap, BTreeSet},
     ops::RangeInclusive,
     sync::Arc,
@@ -191,10 +192,10 @@ impl JetStreamJournal {
         &self,
         generation: &Generation,
         name: &str,
-        messages: Vec<StoredMessage>,
+        messages: Vec<impl Borrow<StoredMessage> + Send + Sync + 'static>,
     ) -> Result<(), StorageError> {
         for message in &messages {
-            if let Some(digest) = message.raw.data_ref()
+            if let Some(digest) = message.borrow().raw.data_ref()
                 && !generation.has_object(&digest).await?
             {
                 self.store_object(generation, &digest).await?;

@@ -2,13 +2,14 @@
 //!
 //! Any number of shippers can run at once. Their only shared state is the newest point.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{collections::BTreeMap, ops::RangeInclusive, sync::Arc, time::Duration};
 
 use contracts::{position::StreamId, time::Timestamp};
 use futures::{FutureExt as _, future::try_join_all};
 use tokio::time::Instant;
 
 use super::{
+    archived::is_archived,
     archiver::Archiver,
     journal::{JetStreamJournal, LiveRange},
     recovery_point::{QueueFiles, RecoveryPoint, Shipped, recent_file},
@@ -19,7 +20,9 @@ use crate::{
     archive::LIVE_AGE_MIN,
     format_error_chain,
     generation::{Generation, StorageError, window_file},
+    read_cache::ReadCache,
     request::{BACKUP_SUBJECT, Requests},
+    stored::StoredMessage,
 };
 
 /// The number of segments at which those of an incomplete window are merged.
@@ -36,6 +39,7 @@ const VERIFICATION_INTERVAL: Duration = Duration::from_mins(10);
 
 pub struct Shipper<'a> {
     journal: &'a JetStreamJournal,
+    cache: Arc<ReadCache>,
     newest: Option<RecoveryPoint>,
     /// The connection epoch in which the backup was last compared with the broker.
     compared_in: Option<u64>,
@@ -47,11 +51,18 @@ impl<'a> Shipper<'a> {
     pub fn new(archiver: &'a Archiver) -> Self {
         Self {
             journal: &archiver.journal,
+            cache: Arc::default(),
             newest: None,
             compared_in: None,
             queues_checked_at: None,
             verified_at: None,
         }
+    }
+
+    /// Uses the messages that this process receives anyway, instead of reading them again.
+    #[must_use]
+    pub fn with_cache(self, cache: Arc<ReadCache>) -> Self {
+        Self { cache, ..self }
     }
 
     /// Subscribes to the requests of [`crate::Connection::await_backup`]. Respond to each after a later [`Self::ship`].
@@ -231,15 +242,14 @@ impl<'a> Shipper<'a> {
             // The archiver stored these windows before it purged them.
             shipped = self.through_windows(journal.indexed_windows(stream).await?);
         }
+        self.release_windows(stream, &shipped);
         while shipped.last < live.last_seq {
             let window = journal.window.window(shipped.windows);
             let last = window.last.min(live.last_seq);
             if last == window.last || shipped.recent.len() >= RECENT_SEGMENTS_MAX {
                 shipped = self.through_windows(window.index);
             }
-            let messages = journal
-                .live_messages(stream, shipped.last + 1..=last)
-                .await?;
+            let messages = self.messages(stream, shipped.last + 1..=last).await?;
             shipped.last = last;
             shipped.last_hash = messages.last().map(|it| it.raw.stored_hash());
             if last == window.last {
@@ -247,6 +257,7 @@ impl<'a> Shipper<'a> {
                     .store_segment(generation, &window_file(stream, window.index), messages)
                     .await?;
                 shipped.windows += 1;
+                self.release_windows(stream, &shipped);
             } else {
                 let name = recent_file(point);
                 journal.store_segment(generation, &name, messages).await?;
@@ -254,6 +265,44 @@ impl<'a> Shipper<'a> {
             }
         }
         Ok((stream.name(), shipped))
+    }
+
+    /// Caches only what follows the stored windows. The catalog can take years to fill one, so it is not cached.
+    fn release_windows(&self, stream: StreamId, shipped: &Shipped) {
+        if is_archived(stream) {
+            self.cache
+                .keep_from(stream, self.journal.window.window(shipped.windows).first);
+        }
+    }
+
+    async fn messages(
+        &self,
+        stream: StreamId,
+        range: RangeInclusive<u64>,
+    ) -> Result<Vec<Arc<StoredMessage>>, StorageError> {
+        let read = |range| self.journal.live_messages(stream, range);
+        let mut cached = self.cache.get(stream, &range);
+        // If the broker has the first message, an erasure has purged none. If it has the last, it has lost none.
+        for end in [cached.first().cloned(), cached.last().cloned()]
+            .into_iter()
+            .flatten()
+        {
+            if read(end.sequence..=end.sequence).await?.first() != Some(&end) {
+                cached.clear();
+            }
+        }
+        let (mut next, last) = range.into_inner();
+        let mut messages = Vec::new();
+        for message in cached {
+            let previous = message.sequence - 1;
+            if next <= previous {
+                messages.extend(read(next..=previous).await?.into_iter().map(Arc::new));
+            }
+            next = message.sequence + 1;
+            messages.push(message);
+        }
+        messages.extend(read(next..=last).await?.into_iter().map(Arc::new));
+        Ok(messages)
     }
 
     fn through_windows(&self, windows: u64) -> Shipped {

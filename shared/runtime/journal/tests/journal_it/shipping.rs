@@ -2,15 +2,21 @@
 
 use std::{fs, process::Command, time::Duration};
 
-use contracts::{event::EventName, position::Position, time::Timestamp};
+use contracts::{
+    event::EventName,
+    position::{Position, Positions},
+    time::Timestamp,
+};
 use futures::future::join_all;
 use journal::{
+    Journal,
     broker::Durability,
     generation::{Binding, Generation, StorageError},
     jetstream::{
         Cleaner, ConnectOptions, JetStreamJournal, Recovery, Shipper, SnapshotClient, Succession,
     },
     stored::Raw,
+    tail::Scope,
 };
 use testkit::nats::{NatsServer, ServerOptions};
 
@@ -115,26 +121,121 @@ async fn the_backup_of_concurrent_shippers_restores_every_message_of_a_cluster()
     assert_complete(&*restored.journal().await, &archived).await;
 }
 
+const COPY_DISK: &str = "cp -a jetstream before";
+const REVERT_DISK: &str = "rm -r jetstream && mv before jetstream";
+
+async fn restart_after(world: &mut World, change: &str) {
+    let World::One { server, .. } = world else {
+        unreachable!()
+    };
+    server.kill9().await;
+    let changed = Command::new("sh")
+        .args(["-c", change])
+        .current_dir(server.directory().join("data"))
+        .status();
+    assert!(changed.unwrap().success());
+    server.restart().await;
+}
+
+/// Appends events with these payload sizes, and receives them as a projector does.
+async fn append_and_receive(journal: &dyn Journal, sizes: &[usize]) {
+    let sequence = journal.last_sequence(STREAM).await.unwrap();
+    let end = Positions::from(Position {
+        stream: STREAM,
+        sequence,
+    });
+    let mut tail = journal.tail(&end, Scope::Everything).await.unwrap();
+    for position in append_each(
+        journal,
+        &sized_history(&execution_in(journal, STREAM), sizes),
+    )
+    .await
+    {
+        assert_eq!(tail.next().await.position, position);
+    }
+}
+
+#[tokio::test]
+async fn the_backup_is_complete_when_its_cache_has_gaps_or_is_full() {
+    let world = World::one_server(1).await;
+    let place = Place::new();
+    let generation = place.attach(&world).await;
+    let journal = world.journal().await;
+    let cache = journal.read_cache();
+    append_and_receive(&*journal, &[10; 2]).await;
+    assert_eq!(cache.bytes(), 0, "nothing is cached without a backup");
+
+    let archiver = archiver_of(&world).await;
+    archiver.migrate(|| {}).await.unwrap();
+    let mut shipper = Shipper::new(&archiver).with_cache(journal.read_cache());
+    shipper.ship().await.unwrap();
+    append_and_receive(&*journal, &[10, 600_000, 10]).await;
+    append_filler(&*journal, STREAM, 3).await;
+    shipper.ship().await.unwrap();
+    append_and_receive(&*journal, &[200_000; 184]).await;
+    assert!(
+        (31 << 20..=32 << 20).contains(&cache.bytes()),
+        "{}",
+        cache.bytes()
+    );
+    shipper.ship().await.unwrap();
+    assert_eq!(cache.bytes(), 0, "complete windows are released");
+    assert!(messages(&restore(&generation).await.0).await == messages(&world).await);
+}
+
+#[tokio::test]
+async fn cached_events_that_the_broker_has_lost_are_not_shipped() {
+    for receives_more in [false, true] {
+        let mut world = World::one_server(1).await;
+        let place = Place::new();
+        let generation = place.attach(&world).await;
+        let journal = world.journal().await;
+        let ship = async |world: &World| {
+            let archiver = archiver_of(world).await;
+            archiver.migrate(|| {}).await.unwrap();
+            Shipper::new(&archiver)
+                .with_cache(journal.read_cache())
+                .ship()
+                .await
+                .unwrap();
+        };
+        ship(&world).await;
+        append_filler(&*journal, STREAM, 2).await;
+        let epoch = journal.epoch();
+        restart_after(&mut world, COPY_DISK).await;
+        journal.reconnected(epoch).await;
+        append_filler(&*journal, STREAM, 3).await;
+        let mut tail = journal
+            .tail(&Positions::start(), Scope::Everything)
+            .await
+            .unwrap();
+        while tail.next().await.position.sequence < 5 {}
+        drop(tail);
+
+        let epoch = journal.epoch();
+        restart_after(&mut world, REVERT_DISK).await;
+        journal.reconnected(epoch).await;
+        append_filler(&*journal, STREAM, 4).await;
+        if receives_more {
+            append_and_receive(&*journal, &[10]).await;
+        }
+        assert!(journal.read_cache().bytes() > 0);
+        ship(&world).await;
+        assert_eq!(
+            messages(&restore(&generation).await.0).await,
+            messages(&world).await
+        );
+    }
+}
+
 #[tokio::test]
 async fn the_backup_follows_a_broker_that_has_lost_its_newest_events() {
     let mut world = World::one_server(1).await;
     let place = Place::new();
     let generation = place.attach(&world).await;
     append_filler(&*world.journal().await, STREAM, 10).await;
-    for (change, events) in [
-        ("cp -a jetstream before", 10),
-        ("rm -r jetstream && mv before jetstream", 13),
-    ] {
-        let World::One { server, .. } = &mut world else {
-            unreachable!()
-        };
-        server.kill9().await;
-        let changed = Command::new("sh")
-            .args(["-c", change])
-            .current_dir(server.directory().join("data"))
-            .status();
-        assert!(changed.unwrap().success());
-        server.restart().await;
+    for (change, events) in [(COPY_DISK, 10), (REVERT_DISK, 13)] {
+        restart_after(&mut world, change).await;
         append_filler(&*world.journal().await, STREAM, events).await;
         admin(&world).await.ship().await.unwrap();
     }
