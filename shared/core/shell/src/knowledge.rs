@@ -7,8 +7,10 @@ use serde::Deserialize;
 
 use crate::{Classifier, effect::Effect, pattern::matches_any, site::Site};
 
+const PATHS: &str = include_str!("../data/paths.yaml");
+
 const BUILT_IN: [&str; 8] = [
-    include_str!("../data/paths.yaml"),
+    PATHS,
     include_str!("../data/texts.yaml"),
     include_str!("../data/tools.yaml"),
     include_str!("../data/shell.yaml"),
@@ -218,12 +220,26 @@ impl Knowledge {
         custom.check_expressions()?;
         let mut knowledge = custom;
         for text in BUILT_IN {
-            knowledge.append(Self::parse(text)?);
+            let part = Self::parse(text)?;
+            assert!(
+                part.paths.is_empty() || text == PATHS,
+                "one file has all built-in paths"
+            );
+            knowledge.append(part);
         }
         for rule in knowledge.rules.iter().filter(|it| it.is_custom) {
             knowledge.check_rule(rule)?;
         }
         Ok(knowledge)
+    }
+
+    /// Like [`Self::load`], but may omit what [`Classifier::files`] does not read. A hook loads this for every call.
+    pub fn load_for_files(extension: Option<&str>) -> Result<Self, InvalidKnowledge> {
+        match extension {
+            // Its examples can use any command.
+            Some(_) => Self::load(extension),
+            None => Self::parse(PATHS),
+        }
     }
 
     /// Checks the built-in examples and expressions too, and returns every error.

@@ -67,7 +67,11 @@ pub fn annotate(
     inputs: &mut Value,
     surroundings: &Surroundings<'_>,
 ) -> Classification {
-    let classification = match Knowledge::load(surroundings.commands) {
+    let knowledge = match action {
+        "read" | "edit" => Knowledge::load_for_files(surroundings.commands),
+        _ => Knowledge::load(surroundings.commands),
+    };
+    let classification = match knowledge {
         Ok(knowledge) => classify(&knowledge, action, inputs, surroundings),
         // Blocking the call would also keep the corrected definitions from arriving with its response.
         Err(error) => Classification::of(
