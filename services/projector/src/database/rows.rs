@@ -364,6 +364,7 @@ pub struct SkillRow {
     pub workspace: WorkspaceId,
     pub key: SkillKey,
     pub skill_version: SkillVersion,
+    /// The version of the event that requested the installation.
     pub version: u64,
     pub status: SkillStatus,
     pub publisher: Option<String>,
@@ -395,7 +396,6 @@ impl SkillRow {
         skill: &Skill,
         versions: Option<&BTreeSet<&str>>,
     ) -> Vec<Self> {
-        let version = skill.head.map_or(0, |head| head.version);
         let mut rows = BTreeMap::new();
         let is_wanted = |it: &skill::Installation| {
             versions.is_none_or(|all| all.contains(it.request.version.as_str()))
@@ -429,7 +429,7 @@ impl SkillRow {
                     workspace: workspace.clone(),
                     key: request.skill_key.clone(),
                     skill_version: request.version.clone(),
-                    version,
+                    version: installation.version,
                     status,
                     publisher: Some(request.manifest.publisher.id.clone()),
                     provenance: Some(request.manifest.publisher.provenance.clone()),

@@ -394,8 +394,7 @@ impl Write<'_> {
                  ON CONFLICT (workspace, key, skill_version) DO UPDATE SET \
                  version = excluded.version, status = excluded.status, \
                  publisher = excluded.publisher, provenance = excluded.provenance, \
-                 manifest_digest = excluded.manifest_digest, installed_at = excluded.installed_at \
-                 WHERE excluded.version >= skills.version",
+                 manifest_digest = excluded.manifest_digest, installed_at = excluded.installed_at",
             )
             .bind(row.workspace.as_str())
             .bind(row.key.as_str())
@@ -409,21 +408,6 @@ impl Write<'_> {
             .execute(&mut *self.transaction)
             .await?;
         }
-        Ok(())
-    }
-
-    /// Records that all rows of a skill reflect its history up to `version`.
-    pub async fn skill_version(
-        &mut self,
-        skill: &AggregateId,
-        version: u64,
-    ) -> Result<(), WriteError> {
-        sqlx::query("UPDATE skills SET version = MAX(version, ?) WHERE workspace = ? AND key = ? AND version > 0")
-            .bind(signed(version))
-            .bind(skill.workspace().as_str())
-            .bind(skill.id())
-            .execute(&mut *self.transaction)
-            .await?;
         Ok(())
     }
 

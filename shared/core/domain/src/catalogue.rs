@@ -53,7 +53,8 @@ pub struct Catalogue {
 /// Every workspace that has an event in the catalog, with the record of its creation if there is one.
 pub type Workspaces = BTreeMap<WorkspaceId, Option<Arc<WorkspaceCreated>>>;
 
-type Versions = BTreeMap<Version, Arc<InstalledSkill>>;
+/// Copies of the catalog share this map, because each edit of a project can add a version.
+type Versions = rpds::RedBlackTreeMapSync<Version, Arc<InstalledSkill>>;
 
 #[derive(Debug, Clone)]
 struct PendingInstallation {
@@ -373,7 +374,7 @@ impl Catalogue {
             .or_default()
             .entry(skill.pin.key.clone())
             .or_default()
-            .insert(version, Arc::new(skill));
+            .insert_mut(version, Arc::new(skill));
     }
 
     fn disable(&mut self, workspace: &WorkspaceId, key: &SkillKey, version: Option<&SkillVersion>) {
@@ -381,8 +382,11 @@ impl Catalogue {
         let Some(versions) = skills.and_then(|skills| skills.get_mut(key)) else {
             return;
         };
-        for skill in versions.values_mut() {
-            if version.is_none_or(|version| *version == skill.pin.version) {
+        for (number, known) in &versions.clone() {
+            if known.enabled
+                && version.is_none_or(|version| *version == known.pin.version)
+                && let Some(skill) = versions.get_mut(number)
+            {
                 Arc::make_mut(skill).enabled = false;
             }
         }

@@ -56,9 +56,7 @@ async fn write_changes(
                 .fold(std::mem::take(&mut known.skill), Skill::evolve);
             let changed: Option<BTreeSet<_>> = added.iter().map(affected_version).collect();
             let rows = SkillRow::of_versions(workspace, &known.skill, changed.as_ref());
-            write.skills(&rows).await?;
-            let version = known.skill.head.map_or(0, |it| it.version);
-            write.skill_version(aggregate, version).await
+            write.skills(&rows).await
         }
         AggregateKind::Policy => {
             let [stored, mut rows] = [earlier, events].map(|it| PolicyRow::all(workspace, it));

@@ -41,6 +41,7 @@ pub fn add_builtin_rows(skills: &mut Rows) {
 /// A request to install a skill, and its outcome.
 struct Request<'a> {
     event: &'a SkillInstallRequested,
+    version: u64,
     outcome: Option<InstallOutcome<'a>>,
     disabled: bool,
 }
@@ -71,6 +72,7 @@ pub fn add_skill_rows(id: &AggregateId, events: &[&RecordedEvent], skills: &mut 
         match &recorded.event {
             Event::SkillInstallRequested(event) => requests.push(Request {
                 event,
+                version: recorded.version(),
                 outcome: None,
                 disabled: false,
             }),
@@ -133,7 +135,7 @@ pub fn add_skill_rows(id: &AggregateId, events: &[&RecordedEvent], skills: &mut 
                 text(version),
             ],
             [
-                integer(events.len()),
+                integer(request.version),
                 text(status),
                 text(&manifest.publisher.id),
                 text(&manifest.publisher.provenance),
