@@ -64,6 +64,13 @@ pub const QUERY_LIMITS: Limits = Limits {
     description: "queries",
 };
 
+/// Frequent queries that wait for the read model only if they need it.
+const REFRESH_THEMSELVES: [OperationName; 3] = [
+    OperationName::ActionList,
+    OperationName::ExecutionGet,
+    OperationName::EventList,
+];
+
 type Input = Map<String, Value>;
 
 pub fn routes(api: Arc<Api>) -> Router {
@@ -232,6 +239,7 @@ async fn handle_feed(
     let feed = name.entry();
     // Check the grant first, so that an unauthorized caller learns nothing about the input.
     let owner = ownership::authorize_feed(principal, feed.grant)?;
+    api.read_position.refresh().await;
     let mut request = feed::parameters::FeedParameters::of(feed, uri)?;
     let after = request.resume_position(headers);
     let after = after
@@ -311,6 +319,9 @@ async fn dispatch_query(
     macro_rules! respond {
         ($query:path) => {{
             let input = authorize_and_parse(api, principal, entry, input)?;
+            if !REFRESH_THEMSELVES.contains(&name) {
+                api.read_position.refresh().await;
+            }
             let output = $query(api, principal, input).await?;
             respond_with_etag(request, &epoch::output(&api.host, &output))?
         }};

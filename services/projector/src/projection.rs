@@ -6,7 +6,7 @@
 mod batch;
 mod erasures;
 mod incidents;
-mod read_ahead;
+pub mod read_ahead;
 mod same_log;
 
 use std::{mem, sync::Arc, time::Duration};
@@ -27,11 +27,7 @@ use tokio::{
     time::{Instant, sleep_until},
 };
 
-use self::{
-    erasures::Erasures,
-    read_ahead::{ReadAhead, TransactionSchedule},
-    same_log::check_same_log,
-};
+use self::{erasures::Erasures, read_ahead::ReadAhead, same_log::check_same_log};
 use crate::{
     comparisons,
     database::{
@@ -50,30 +46,6 @@ use crate::{
 /// The maximum number of events per transaction while any feed is open. It is half the capacity of a client's
 /// queue, so that one batch cannot overflow the queue.
 const BATCH_WATCHED: usize = 512;
-
-/// The minimum interval between the starts of transactions while events trickle in. A transaction costs as much as
-/// a dozen events, and writes each execution's rows once. An event that arrives after an idle period is not
-/// delayed.
-const TRANSACTION_EVERY: Duration = Duration::from_millis(20);
-
-/// The number of events per transaction at which the projection is considered under load and starts to space out
-/// transactions. It is more than one execution produces within `TRANSACTION_EVERY`. With fewer events, delaying the
-/// next transaction gains little.
-const LOAD_THRESHOLD: usize = 16;
-
-/// The maximum interval between transactions under load, if no request is waiting for them. Lists can lag by this
-/// much.
-const TRANSACTION_EVERY_MAX: Duration = Duration::from_millis(100);
-
-/// The number of events per transaction that counts as heavy load. Transactions may then be up to
-/// `TRANSACTION_EVERY_HEAVY` apart, because each one rebuilds the rows of its executions, including all their
-/// steps.
-const HEAVY_LOAD_THRESHOLD: usize = 256;
-const TRANSACTION_EVERY_HEAVY: Duration = Duration::from_millis(500);
-
-/// Under load, the interval between transactions is this multiple of the last transaction's duration, within the
-/// limits above.
-const DUTY_CYCLE_DIVISOR: u32 = 20;
 
 /// The delay before a failed transaction is retried. The disk may be full, or a backup may have locked the file.
 const RETRY_AFTER: Duration = Duration::from_secs(1);
@@ -208,7 +180,7 @@ impl Projection {
         };
         let (filter_sender, filters) = mpsc::channel(FILTERS_QUEUED_MAX);
         let projection = Self {
-            read_ahead: ReadAhead::new(tail),
+            read_ahead: ReadAhead::new(tail, Arc::clone(&waiters)),
             model,
             waiters,
             filters,
@@ -256,17 +228,11 @@ impl Projection {
         } = self;
         let shutdown = model.host.shutdown.clone();
         let feeds = Arc::clone(&model.feeds);
-        let now = Instant::now();
-        let mut schedule = TransactionSchedule {
-            due: now,
-            due_if_awaited: now,
-        };
         loop {
             model.scrub().await;
             model.checkpoint().await;
-            let is_watched = || feeds.watches.is_watched();
             tokio::select! {
-                () = read_ahead.until_due(schedule, waiters, is_watched) => {}
+                () = read_ahead.until_due(model.catching_up.is_some(), &feeds.watches) => {}
                 () = model.host.journal.reconnected(model.epoch) => {}
                 () = sleep_until(model.counted_at + COUNT_EVERY), if model.count_is_stale => {}
                 () = sleep_until(model.erasures.due), if !model.erasures.is_idle() => {}
@@ -277,7 +243,7 @@ impl Projection {
                 return Ok(());
             }
             model.count_waiting().await;
-            let max = if is_watched() {
+            let max = if feeds.watches.is_watched() {
                 BATCH_WATCHED
             } else {
                 usize::MAX
@@ -286,8 +252,6 @@ impl Projection {
             let newer = entries.iter().position(is_newer);
             let unsupported = newer.map(|index| entries.split_off(index));
             if !entries.is_empty() || model.erasures.must_write() {
-                let started = Instant::now();
-                let count = entries.len();
                 let stored = tokio::select! {
                     stored = model.store(entries) => stored?,
                     end = read_ahead.fill() => match end {},
@@ -295,22 +259,11 @@ impl Projection {
                 match stored {
                     BatchOutcome::Stored => {}
                     BatchOutcome::Discarded(tail) => {
-                        *read_ahead = ReadAhead::new(tail);
+                        *read_ahead = ReadAhead::new(tail, Arc::clone(waiters));
                         continue;
                     }
                     BatchOutcome::Stopped => return Ok(()),
                 }
-                let interval_max = match count {
-                    0..LOAD_THRESHOLD => TRANSACTION_EVERY,
-                    LOAD_THRESHOLD..HEAVY_LOAD_THRESHOLD => TRANSACTION_EVERY_MAX,
-                    _ => TRANSACTION_EVERY_HEAVY,
-                };
-                let interval =
-                    (started.elapsed() * DUTY_CYCLE_DIVISOR).clamp(TRANSACTION_EVERY, interval_max);
-                schedule = TransactionSchedule {
-                    due: started + interval,
-                    due_if_awaited: started + TRANSACTION_EVERY,
-                };
             }
             if let Some(entry) = unsupported.and_then(|unsupported| unsupported.into_iter().next())
             {

@@ -2,7 +2,7 @@
 
 use std::{
     sync::{
-        Arc,
+        Arc, Mutex,
         atomic::{AtomicUsize, Ordering},
     },
     time::Duration,
@@ -10,15 +10,20 @@ use std::{
 
 use compiler::{input::one_finding, schema::findings::INVALID_VALUE};
 use contracts::{
-    position::{Positions, StreamId},
+    position::{Position, Positions, StreamId},
     problem::{Code, Problem},
 };
 use tokio::sync::{Notify, watch};
 use tokio_util::sync::CancellationToken;
 
+use crate::mutex::lock;
+
 /// How long a query waits for the read model to reach the caller's position. The projection normally lags by
 /// milliseconds; a longer lag means that the read model is being rebuilt.
 const WAIT_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// How long a query without a position waits for buffered events. It is still answered if the projection is stalled.
+const REFRESH_TIMEOUT: Duration = Duration::from_millis(250);
 
 /// The positions of the read model, updated after each stored batch.
 #[derive(Clone)]
@@ -35,6 +40,8 @@ pub struct ReadPosition {
 pub struct Waiters {
     count: AtomicUsize,
     arrived: Notify,
+    /// How far the projection has read the log, including the events that it has not stored yet.
+    received: Mutex<Positions>,
 }
 
 /// Counts a caller as waiting until the guard is dropped.
@@ -48,6 +55,11 @@ impl Waiters {
     /// Completes when another caller starts waiting.
     pub async fn changed(&self) {
         self.arrived.notified().await;
+    }
+
+    pub fn note_received(&self, positions: impl Iterator<Item = Position>) {
+        let mut received = lock(&self.received);
+        positions.for_each(|it| received.advance(it));
     }
 
     fn register(&self) -> WaiterGuard<'_> {
@@ -77,6 +89,12 @@ impl ReadPosition {
             streams,
             waiters,
         }
+    }
+
+    /// Has the projection store the events that it has received, so that readers do not notice that it delays them.
+    pub async fn refresh(&self) {
+        let received = lock(&self.waiters.received).clone();
+        let _ = tokio::time::timeout(REFRESH_TIMEOUT, self.wait_for(Some(&received))).await;
     }
 
     /// Like [`Self::wait_for`], but also waits for a rebuild, during which a list would silently omit items.

@@ -18,6 +18,7 @@ mod projector_it {
     mod console;
     mod costs;
     mod crowd;
+    mod delayed_writes;
     mod duplicates;
     mod engines;
     mod erasing;

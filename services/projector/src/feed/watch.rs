@@ -5,7 +5,7 @@
 //! the read model, so it can reconnect from its last position.
 
 use std::{
-    collections::{BTreeMap, VecDeque},
+    collections::{BTreeMap, BTreeSet, VecDeque},
     sync::{
         Arc, Mutex, Weak,
         atomic::{AtomicUsize, Ordering},
@@ -13,6 +13,7 @@ use std::{
 };
 
 use contracts::{
+    event::EventName,
     ids::WorkspaceId,
     position::{Position, Positions},
     record::RecordedEvent,
@@ -80,6 +81,8 @@ pub struct FellBehind;
 
 #[derive(Default)]
 struct Queue {
+    /// The types that the client is sent, unless it is sent all. Other events only advance its position.
+    wanted: Option<BTreeSet<EventName>>,
     unread: Mutex<Unread>,
     changed: Notify,
 }
@@ -93,11 +96,15 @@ struct Unread {
 
 impl Watches {
     pub fn watch_execution(&self, aggregate: &AggregateId) -> Watch {
-        watch(&mut lock(&self.open).executions, aggregate)
+        watch(&mut lock(&self.open).executions, aggregate, None)
     }
 
-    pub fn watch_workspace(&self, workspace: &WorkspaceId) -> Watch {
-        watch(&mut lock(&self.open).workspaces, workspace)
+    pub fn watch_workspace(&self, workspace: &WorkspaceId, wanted: &BTreeSet<EventName>) -> Watch {
+        watch(
+            &mut lock(&self.open).workspaces,
+            workspace,
+            Some(wanted.clone()),
+        )
     }
 
     /// Returns whether there are no queues. The queue of a client that just disconnected may still be counted.
@@ -112,6 +119,21 @@ impl Watches {
         let executions = open.executions.values().flatten();
         let mut all = executions.chain(open.workspaces.values().flatten());
         all.any(|queue| queue.strong_count() > 0)
+    }
+
+    /// Returns whether a client may be waiting for this event. Most MCP clients watch only for changes to their tools.
+    pub fn wants(&self, aggregate: &AggregateId, name: EventName) -> bool {
+        let open = lock(&self.open);
+        let queues = [
+            open.executions.get(aggregate),
+            open.workspaces.get(aggregate.workspace()),
+        ];
+        let mut queues = queues
+            .into_iter()
+            .flatten()
+            .flatten()
+            .filter_map(Weak::upgrade);
+        queues.any(|it| it.wanted.as_ref().is_none_or(|all| all.contains(&name)))
     }
 
     /// Adds an event's size to the total until the returned value is dropped.
@@ -189,13 +211,20 @@ fn fan_out<K: Ord>(open: &mut BTreeMap<K, Vec<Weak<Queue>>>, key: &K, item: &Arc
     }
 }
 
-fn watch<K: Ord + Clone>(open: &mut BTreeMap<K, Vec<Weak<Queue>>>, key: &K) -> Watch {
+fn watch<K: Ord + Clone>(
+    open: &mut BTreeMap<K, Vec<Weak<Queue>>>,
+    key: &K,
+    wanted: Option<BTreeSet<EventName>>,
+) -> Watch {
     // Remove the queues of clients that have disconnected since the last event.
     open.retain(|_, queues| {
         queues.retain(|queue| queue.strong_count() > 0);
         !queues.is_empty()
     });
-    let queue = Arc::<Queue>::default();
+    let queue = Arc::new(Queue {
+        wanted,
+        ..Queue::default()
+    });
     let queues = open.entry(key.clone()).or_default();
     queues.push(Arc::downgrade(&queue));
     Watch(queue)

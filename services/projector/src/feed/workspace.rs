@@ -111,7 +111,7 @@ pub async fn watch(
     let live = api
         .feeds
         .watches
-        .watch_workspace(&filter.event_filter.workspace);
+        .watch_workspace(&filter.event_filter.workspace, &filter.event_filter.events);
     let (_, end) = api.reader.end().await.map_err(Problem::from)?;
     let (phase, permit, reached) = match after {
         Some(after) if !after.covers(&end) => {
@@ -316,8 +316,9 @@ impl Feed {
         };
         // Subscribe before reading the page, so that no event is lost in between.
         let watches = &self.feeds.watches;
-        let live = watches.watch_workspace(&self.filter.event_filter.workspace);
-        let page = self.reader.events(&self.filter.event_filter, cursor).await;
+        let filter = &self.filter.event_filter;
+        let live = watches.watch_workspace(&filter.workspace, &filter.events);
+        let page = self.reader.events(filter, cursor).await;
         Some((live, permit, page))
     }
 

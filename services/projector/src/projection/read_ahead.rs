@@ -1,13 +1,13 @@
 //! A read-ahead buffer of events that have not been written to the read model yet. The next batch is read while the
 //! current one is written.
 
-use std::{convert::Infallible, future::pending, mem, time::Duration};
+use std::{convert::Infallible, future::pending, mem, sync::Arc, time::Duration};
 
 use futures::FutureExt as _;
 use journal::{stored::Entry, tail::Tail};
 use tokio::time::{Instant, sleep_until};
 
-use crate::read_position::Waiters;
+use crate::{feed::watch::Watches, read_position::Waiters};
 
 /// The maximum number of buffered events, and of events per transaction. Up to about this size, larger transactions
 /// cost less per event.
@@ -17,35 +17,33 @@ const EVENTS_MAX: usize = 2048;
 /// journal's own read buffer.
 const BYTES_MAX: usize = 8 * 1024 * 1024;
 
-/// If one read returns at least this many events, more are probably available, so the next read starts without
-/// waiting for [`READ_EVERY`].
-const CONTINUE_READING_THRESHOLD: usize = 128;
+/// How long an event stays in the buffer while no reader needs it. A transaction costs as much as a dozen events and
+/// rebuilds the rows of its executions. It would also compete with the call that is still producing those events.
+const DELAY_MAX: Duration = Duration::from_millis(250);
 
-/// The interval between reads while a transaction is delayed. The journal buffers a few hundred events, and taking
-/// them in bulk is cheaper than taking them one at a time.
-const READ_EVERY: Duration = Duration::from_millis(5);
-
-/// The times at which the next read model transaction may start.
-#[derive(Debug, Clone, Copy)]
-pub struct TransactionSchedule {
-    /// The start time if no request is waiting for the events.
-    pub due: Instant,
-    /// The start time if a request is waiting for the events.
-    pub due_if_awaited: Instant,
-}
+/// While readers are waiting, a transaction starts after this interval, or for this many events.
+const AWAITED_INTERVAL: Duration = Duration::from_millis(20);
+const AWAITED_EVENTS: usize = 128;
 
 pub struct ReadAhead {
     tail: Box<dyn Tail>,
+    waiters: Arc<Waiters>,
     buffered: Vec<Entry>,
     bytes: usize,
+    /// When the next transaction starts, without and with a waiting reader.
+    due: Instant,
+    due_if_awaited: Instant,
 }
 
 impl ReadAhead {
-    pub fn new(tail: Box<dyn Tail>) -> Self {
+    pub fn new(tail: Box<dyn Tail>, waiters: Arc<Waiters>) -> Self {
         Self {
             tail,
+            waiters,
             buffered: Vec::new(),
             bytes: 0,
+            due: Instant::now(),
+            due_if_awaited: Instant::now(),
         }
     }
 
@@ -58,39 +56,40 @@ impl ReadAhead {
     }
 
     /// Reads until a transaction is due and there is something to store. Cancel-safe.
-    pub async fn until_due(
-        &mut self,
-        schedule: TransactionSchedule,
-        waiters: &Waiters,
-        is_watched: impl Fn() -> bool,
-    ) {
+    pub async fn until_due(&mut self, is_starting: bool, watches: &Watches) {
         if self.buffered.is_empty() {
             self.read().await;
         }
-        let mut read_count = self.read_available();
+        if !self.is_full() {
+            // Include what has already arrived.
+            self.read().now_or_never();
+        }
+        let waiters = Arc::clone(&self.waiters);
+        let mut is_watched = false;
+        let mut checked = 0;
         loop {
-            let is_awaited = is_watched() || waiters.has_waiters();
-            let due = if is_awaited {
-                schedule.due_if_awaited
+            let mut new = self
+                .buffered
+                .iter()
+                .skip(checked)
+                .filter_map(|it| it.recorded.as_ref().ok());
+            is_watched =
+                is_watched || new.any(|it| watches.wants(&it.subject.aggregate, it.event.name()));
+            checked = self.buffered.len();
+            let (due, events) = if is_watched || waiters.has_waiters() {
+                (self.due_if_awaited, AWAITED_EVENTS)
+            } else if is_starting {
+                (self.due_if_awaited, EVENTS_MAX)
             } else {
-                schedule.due
+                (self.due, EVENTS_MAX)
             };
-            let now = Instant::now();
-            let has_large_batch = is_awaited && self.buffered.len() >= CONTINUE_READING_THRESHOLD;
-            if now >= due || has_large_batch || self.is_full() {
+            if Instant::now() >= due || self.buffered.len() >= events || self.is_full() {
                 return;
             }
-            if read_count >= CONTINUE_READING_THRESHOLD {
-                tokio::select! {
-                    read = self.read() => read_count = read,
-                    () = sleep_until(due) => {}
-                }
-            } else {
-                tokio::select! {
-                    () = sleep_until(due.min(now + READ_EVERY)) => {}
-                    () = waiters.changed(), if !is_awaited => {}
-                }
-                read_count = self.read_available();
+            tokio::select! {
+                () = self.read() => {}
+                () = sleep_until(due) => {}
+                () = waiters.changed() => {}
             }
         }
     }
@@ -102,6 +101,7 @@ impl ReadAhead {
         next.extend(self.buffered.drain(max.min(self.buffered.len())..));
         let batch = mem::replace(&mut self.buffered, next);
         self.bytes = self.buffered.iter().map(|entry| entry.raw.bytes()).sum();
+        self.due_if_awaited = Instant::now() + AWAITED_INTERVAL;
         batch
     }
 
@@ -109,32 +109,16 @@ impl ReadAhead {
         self.buffered.len() >= EVENTS_MAX || self.bytes >= BYTES_MAX
     }
 
-    /// Waits for at least one event, and returns the number of events added to the buffer.
-    async fn read(&mut self) -> usize {
-        let entries = self.tail.next_batch(self.remaining_capacity()).await;
-        self.add(entries)
-    }
-
-    fn read_available(&mut self) -> usize {
-        if self.is_full() {
-            return 0;
+    /// Waits for at least one event. Cancel-safe.
+    async fn read(&mut self) {
+        let room = EVENTS_MAX.saturating_sub(self.buffered.len());
+        let entries = self.tail.next_batch(room).await;
+        if self.buffered.is_empty() {
+            self.due = Instant::now() + DELAY_MAX;
         }
-        let entries = self
-            .tail
-            .next_batch(self.remaining_capacity())
-            .now_or_never();
-        self.add(entries.unwrap_or_default())
-    }
-
-    fn remaining_capacity(&self) -> usize {
-        EVENTS_MAX - self.buffered.len().min(EVENTS_MAX)
-    }
-
-    fn add(&mut self, entries: Vec<Entry>) -> usize {
-        let count = entries.len();
-        let bytes = entries.iter().map(|entry| entry.raw.bytes());
-        self.bytes += bytes.sum::<usize>();
+        self.waiters
+            .note_received(entries.iter().map(|it| it.position));
+        self.bytes += entries.iter().map(|it| it.raw.bytes()).sum::<usize>();
         self.buffered.extend(entries);
-        count
     }
 }

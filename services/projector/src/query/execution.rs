@@ -37,6 +37,10 @@ pub async fn get(api: &Api, principal: &Principal, input: GetInput) -> Result<Ge
     let owner = ownership::limit(principal, OperationName::ExecutionGet);
     ownership::require(api, principal, owner, id).await?;
     let (mut output, history) = read(api, principal, &input).await?;
+    if secrets::task_of(output.execution.actor.as_ref()).is_some() {
+        // The read model knows which of the task's other calls have secrets.
+        api.read_position.refresh().await;
+    }
     crate::external_planners::explain(api, &principal.workspace, &mut output).await;
     let target = Target::Execution(id);
     let summaries = match &history {

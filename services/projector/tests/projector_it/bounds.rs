@@ -117,7 +117,7 @@ async fn event_buffered_for_several_readers_counts_once() {
     let (aggregate, recorded) = received(&world.story, 1).await.remove(0);
     let watches = Watches::default();
     let mut readers: Vec<_> = (0..100)
-        .map(|_| watches.watch_workspace(&workspace()))
+        .map(|_| watches.watch_workspace(&workspace(), &[].into()))
         .collect();
     readers.push(watches.watch_execution(&aggregate));
     for _ in 0..5 {
