@@ -28,6 +28,16 @@ from harness import expect, node, run_parts  # noqa: E402
 from tools import Agent, Check  # noqa: E402
 
 SERVER = "node_modules/@modelcontextprotocol/server-everything/dist/index.js"
+PROJECT = f"""tools:
+  everything: {{ command: node {SERVER} }}
+rules:
+  - deny: everything/get-env
+  - ask: everything/echo
+    when: {{ message: confidential }}
+  - allow: everything/echo
+  - ask: everything/*
+    only: writes
+"""
 # The number of warm-up calls, which are not measured.
 WARM_UP = 20
 
@@ -69,12 +79,21 @@ def hook(check: Check) -> Callable[[int], float]:
     return read
 
 
+def open_task(check: Check) -> str:
+    """Returns the token of a new task."""
+    return str(check.command("task", "open", "Echo the messages", "--agent", "desktop-agent")["token"])
+
+
+def start_project(check: Check) -> None:
+    (check.root / "controlplane.yaml").write_text(PROJECT)
+    check.start()
+
+
 @contextmanager
 def governed_paths(check: Check) -> Iterator[dict[str, Callable[[int], float]]]:
     """Yields a function for each kind of call, which makes one and returns its duration."""
     governed, coding = Agent(check), hook(check)
-    task = check.command("task", "open", "Echo the messages", "--agent", "desktop-agent")
-    own_env, check.env = check.env, check.env | {"CONTROL_PLANE_TOKEN": task["token"]}
+    own_env, check.env = check.env, check.env | {"CONTROL_PLANE_TOKEN": open_task(check)}
     in_task, check.env = Agent(check), own_env
     with closing(governed), closing(in_task):
         yield {
@@ -118,9 +137,8 @@ def main() -> int:
     with tempfile.TemporaryDirectory(prefix="calls-") as root:
         check = Check(options.binaries.resolve(), Path(root).resolve())
         parts = [
-            ("the control plane is running", check.start),
             ("the server and SDK are installed", check.install),
-            ("the server's tools are attached", lambda: check.attach("everything", ["node", SERVER])),
+            ("the control plane serves the project", lambda: start_project(check)),
             ("all calls returned a response", lambda: measure(check, options.calls)),
         ]
         return 0 if run_parts(parts, check.processes) else 1

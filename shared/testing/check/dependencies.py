@@ -142,6 +142,17 @@ def install_node(package: Path, target: Path) -> None:
         shutil.copy(package / name, target)
 
 
+def install_conda(package: str, entry: Path) -> None:
+    create = ["micromamba", "create", "--yes", "--quiet", "--override-channels", "--channel", "conda-forge"]
+    run(*create, "--prefix", entry / "tool", package)
+
+
+def conda_tool(name: str) -> str | None:
+    if not shutil.which("micromamba"):
+        return None
+    return str(cached("tools", digest([name]), lambda entry: install_conda(name, entry)) / "tool" / "bin" / name)
+
+
 def cargo_tool(name: str) -> str:
     if found := shutil.which(name):
         return found
@@ -149,9 +160,8 @@ def cargo_tool(name: str) -> str:
 
     def install(entry: Path) -> None:
         if shutil.which("micromamba"):
-            create = ["micromamba", "create", "--yes", "--quiet", "--override-channels", "--channel", "conda-forge"]
             try:
-                run(*create, "--prefix", entry / "tool", f"{name}={version}")
+                install_conda(f"{name}={version}", entry)
                 return
             except Failed as failed:
                 print(failed, file=sys.stderr)

@@ -164,7 +164,7 @@ def end_to_end() -> list[Check]:
         check("recordings", "python3 -m unittest discover --start-directory services/bench/recordings",
               "services/bench/recordings*", "*/check/tools.py", "*/src/commands/hook*", "shared/core/shell/*"),
         check("http-api", f"{CHECK}/tools.py", *agents),
-        check("costs", "python3 services/bench/costs.py", "services/bench/calls.py", "services/*/src/*.rs",
+        check("costs", "python3 services/bench/costs.py", "services/bench/*", "services/*/src/*.rs",
               "shared/core/*", "shared/runtime/*"),
         check("demo", "target/debug/controlplane demo --once --all", "deploy/demo/*", local),
     ]  # fmt: skip
