@@ -360,7 +360,7 @@ impl Driver<'_> {
 
     /// Stores the outcome of one attempt. Returns `false` if there is none.
     async fn store_outcome(&mut self) -> Result<bool, ProcessingError> {
-        // Outcomes come before decisions: a failure must stop further starts, and each decision iterates over the plan.
+        // Outcomes come before decisions: a failure must stop further starts, and a decision visits each running step.
         self.calls.collect_finished();
         let Some(finished) = self.calls.to_store().cloned() else {
             return Ok(false);
@@ -564,13 +564,11 @@ impl Driver<'_> {
             return;
         };
         let fresh = self.held.fresh();
-        let plan = &run.evaluated.compiled.plan;
         let taken_over: BTreeSet<EventId> = run
-            .steps
-            .iter()
-            .filter_map(|(id, step)| Some((id, step.attempt()?)))
+            .active_steps()
+            .filter_map(|(planned, step)| Some((planned, step.attempt()?)))
             .filter(|(_, attempt)| attempt.owner != self.host.incarnation)
-            .filter(|(id, _)| !plan.step(id).is_some_and(steps::needs_no_call))
+            .filter(|(planned, _)| !steps::needs_no_call(planned))
             .filter_map(|(_, attempt)| attempt.trigger)
             .filter(|wake| !fresh.contains(wake))
             .collect();

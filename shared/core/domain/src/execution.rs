@@ -11,6 +11,7 @@
 //! * [`waits`]: the timers that a state waits for
 //! * `state`, `step`: the states of an execution and its steps; `queries`: queries on a state
 //! * `fold`: the events that are legal in each state
+//! * `agenda`: the steps that a decision must consider
 //! * `authority`: the drafter of a plan, and the person that a task acts for
 //! * [`accounts`]: for whom a step acts, and with whose account
 //! * `effective`: a step's current inputs, amount, idempotency key and authors
@@ -23,6 +24,7 @@
 //! event that is illegal in its state folds to `Corrupt`, after which nothing more is decided.
 
 pub mod accounts;
+mod agenda;
 pub mod attempt_outcome;
 mod authority;
 mod batch;

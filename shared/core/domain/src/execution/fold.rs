@@ -115,6 +115,7 @@ fn apply_next(mut known: Box<ExecutionState>, recorded: &RecordedEvent) -> Execu
     if let Err(reason) = super::batch::window::advance(&mut known) {
         return corrupt(recorded, reason);
     }
+    super::agenda::update(&mut known, &recorded.event);
     known.head = recorded.head();
     let position = recorded.event.catalogue_position().unwrap_or(0);
     known.catalogue = known.catalogue.max(position);

@@ -154,7 +154,7 @@ impl ExecutionState {
 
 /// Returns whether the run cannot make progress without a vote.
 fn is_blocked(run: &Run) -> bool {
-    let busy = run.steps.values().any(|step| match step.state {
+    let busy = run.active_steps().any(|(_, step)| match step.state {
         StepState::Proposed { .. }
         | StepState::Started(_)
         | StepState::Accepted { .. }
@@ -164,5 +164,8 @@ fn is_blocked(run: &Run) -> bool {
         | StepState::Failed { .. }
         | StepState::Skipped { .. } => false,
     });
-    !busy && run.steps.values().any(|step| step.open_block().is_some())
+    !busy
+        && run
+            .active_steps()
+            .any(|(_, step)| step.open_block().is_some())
 }

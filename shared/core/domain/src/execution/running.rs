@@ -202,10 +202,7 @@ fn drive_running(known: &ExecutionState, run: &Run, context: &Context<'_>) -> Ve
     let mut proposed = 0;
     let mut finished = None;
     let mut waiting = StepsByHold::default();
-    for (step, state) in run
-        .steps_with_state()
-        .filter(|(step, _)| step.undoes.is_none())
-    {
+    for (step, state) in run.active_steps().filter(|(step, _)| step.undoes.is_none()) {
         match steps::next_transition(known, run, step, state, context) {
             Transition::Idle => {}
             // A failure may stop the run, so do not start other steps along with it.

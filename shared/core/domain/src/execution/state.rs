@@ -228,6 +228,7 @@ pub struct Run {
     pub was_restored: bool,
     /// Whether the run stopped at a reply after all other steps had finished. It is then not rolled back.
     pub lacks_only_replies: bool,
+    pub(super) agenda: Option<Box<super::agenda::Agenda>>,
 }
 
 impl VerifiedPlan {
@@ -270,6 +271,7 @@ impl VerifiedPlan {
             compensating: None,
             was_restored: false,
             lacks_only_replies: false,
+            agenda: None,
         }
     }
 
@@ -315,11 +317,9 @@ impl Run {
 
     /// Returns whether every step, excluding compensation steps, has a result.
     pub fn is_done(&self) -> bool {
-        let mut steps = self
-            .steps
-            .values()
-            .filter(|step| step.compensates.is_none());
-        steps.all(|step| step.result().is_some())
+        let is_done = |step: &Step| step.compensates.is_some() || step.result().is_some();
+        // An active step usually settles this without a scan.
+        self.active_steps().all(|(_, step)| is_done(step)) && self.steps.values().all(is_done)
     }
 
     /// Returns whether retrying a step with an unknown outcome requires confirmation. Plans from compiler version 1
@@ -359,11 +359,6 @@ impl Run {
             Some(evaluation) => evaluation.event.policy_version,
             None => self.evaluated.verdict.policy_version,
         }
-    }
-
-    /// Estimates the memory used by the steps' values, in bytes.
-    pub(super) fn memory_size(&self) -> usize {
-        self.steps.values().map(Step::memory_size).sum()
     }
 
     /// Returns a finished step's result as seen by other steps.

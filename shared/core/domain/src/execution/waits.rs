@@ -136,7 +136,7 @@ pub fn executor_timers(state: &Execution, catalogue: &Catalogue) -> Vec<Wait> {
 /// run is stopping, because the calling process waits for its timeout. [`remote_attempts`] covers the calls of
 /// other processes.
 fn run_timers(known: &ExecutionState, run: &Run, catalogue: &Catalogue) -> Vec<Wait> {
-    let reports = run.steps_with_state().filter_map(|(planned, step)| {
+    let reports = run.active_steps().filter_map(|(planned, step)| {
         if !planned.runs_in_caller {
             return None;
         }
@@ -147,7 +147,7 @@ fn run_timers(known: &ExecutionState, run: &Run, catalogue: &Catalogue) -> Vec<W
     });
     let mut waits: Vec<Wait> = reports.collect();
     let is_paused = run.paused && known.stop.is_none();
-    for (plan_step, step) in run.steps_with_state().filter(|(planned, step)| {
+    for (plan_step, step) in run.active_steps().filter(|(planned, step)| {
         known.may_progress(step) || known.awaits_item_report(planned, step)
     }) {
         waits.extend(steps::offer_due_at(run, step).map(|due| Wait {
@@ -295,7 +295,7 @@ pub fn remote_attempts(state: &Execution, owner: Incarnation) -> Vec<RemoteAttem
     let Some(run) = state.valid_state().and_then(ExecutionState::run) else {
         return Vec::new();
     };
-    run.steps_with_state()
+    run.active_steps()
         .filter_map(|(step, state)| {
             let attempt = state.attempt()?;
             if steps::needs_no_call(step) {

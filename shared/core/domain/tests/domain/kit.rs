@@ -495,6 +495,9 @@ impl World {
         let (envelope, recorded) = sealed.unwrap();
         let state = std::mem::replace(&mut self.state, Execution::NeverReceived);
         self.state = state.evolve(&recorded);
+        if let Some(run) = self.state.valid_state().and_then(|it| it.run()) {
+            run.check_agenda();
+        }
         self.log.push(recorded);
         self.envelopes.push(envelope);
     }

@@ -375,3 +375,18 @@ fn an_output_bound_a_thousand_times_fails_the_run_before_the_inputs_are_built() 
     );
     assert!(message.len() < 1000, "{message}");
 }
+
+#[test]
+fn a_decision_in_a_long_sequence_considers_one_step() {
+    let ids: Vec<_> = (0..40).map(|index| format!("s{index}")).collect();
+    let mut steps = vec![step(&ids[0])];
+    steps.extend(ids.windows(2).map(|pair| after(&pair[1], &[&pair[0]])));
+    let mut world = given_running(&steps);
+    for id in &ids {
+        let active = world.execution().run().unwrap().active_steps();
+        let active: Vec<_> = active.map(|(step, _)| step.id.as_str()).collect();
+        assert_eq!(active, [id]);
+        world = world.after_success(id);
+    }
+    world.has_status(Status::Completed);
+}

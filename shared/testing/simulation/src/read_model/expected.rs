@@ -175,6 +175,9 @@ fn execution_statuses(entries: &[&Entry]) -> BTreeMap<Position, [ExpectedCell; 2
         }
         let before = folds.remove(id).unwrap_or(Execution::NeverReceived);
         let after = before.evolve(recorded);
+        if let Some(run) = after.valid_state().and_then(|it| it.run()) {
+            run.check_agenda();
+        }
         let row = match &after {
             Execution::Valid(execution) if valid(id) => [
                 ExpectedCell::Is(text(execution.status().as_str())),
