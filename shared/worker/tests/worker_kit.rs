@@ -8,6 +8,8 @@
 
 #[path = "worker_kit/links.rs"]
 mod links;
+#[path = "worker_kit/reloads.rs"]
+mod reloads;
 
 use std::sync::{
     Arc,

@@ -103,6 +103,11 @@ impl Process {
         self.signal(libc::SIGINT);
     }
 
+    /// Sends SIGHUP.
+    pub fn reload(&self) {
+        self.signal(libc::SIGHUP);
+    }
+
     /// Sends SIGUSR1.
     pub fn notify(&self) {
         self.signal(libc::SIGUSR1);
