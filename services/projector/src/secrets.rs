@@ -26,6 +26,7 @@ use crate::{
     },
     log,
     query_context::Api,
+    read_position::ReadPosition,
 };
 
 /// Returns the latest catalog sequence that any of the events was based on.
@@ -87,6 +88,20 @@ pub async fn of_events(host: &Host, events: &[RecordedEvent]) -> Result<Secrets,
 /// Returns the opened task that a request belongs to.
 pub fn task_of(requester: Option<&Actor>) -> Option<TaskId> {
     Some(requester?.task?.id)
+}
+
+/// Waits until the read model knows the secrets of the requester's task. A view that reads an execution from the log must
+/// call this before masking it, because the read model may be lagging or being rebuilt.
+pub async fn wait_for_task(
+    host: &Host,
+    read_position: &ReadPosition,
+    requester: Option<&Actor>,
+) -> Result<(), Problem> {
+    if task_of(requester).is_none() {
+        return Ok(());
+    }
+    let end = log::end_positions(host, host.journal.streams()).await?;
+    read_position.wait_for(Some(&end)).await
 }
 
 /// Adds the secrets of a task's executions. Its agent copies them from the user's request, and from one call to the next.

@@ -31,6 +31,7 @@ mod projector_it {
     mod in_process;
     mod incidents;
     mod isolation;
+    mod lagging_secrets;
     mod lists;
     mod live;
     mod offered;

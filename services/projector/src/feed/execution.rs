@@ -304,6 +304,8 @@ impl Feed {
         }
         if self.secrets().is_some() {
             if self.collector.version() == 0 {
+                secrets::wait_for_task(&self.host, &self.read_position, self.requester.as_ref())
+                    .await?;
                 let task = secrets::task_of(self.requester.as_ref());
                 secrets::add_task(
                     &self.host,

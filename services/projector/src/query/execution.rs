@@ -37,8 +37,11 @@ pub async fn get(api: &Api, principal: &Principal, input: GetInput) -> Result<Ge
     let owner = ownership::limit(principal, OperationName::ExecutionGet);
     ownership::require(api, principal, owner, id).await?;
     let (mut output, history) = read(api, principal, &input).await?;
-    if secrets::task_of(output.execution.actor.as_ref()).is_some() {
-        // The read model knows which of the task's other calls have secrets.
+    let requester = output.execution.actor.as_ref();
+    if is_masked_for(principal, &output) {
+        secrets::wait_for_task(&api.host, &api.read_position, requester).await?;
+    } else if input.include_summaries == Some(true) && secrets::task_of(requester).is_some() {
+        // Summaries are masked for the requester too, but it knows the secrets, so its call need not fail.
         api.read_position.refresh().await;
     }
     crate::external_planners::explain(api, &principal.workspace, &mut output).await;
@@ -53,6 +56,12 @@ pub async fn get(api: &Api, principal: &Principal, input: GetInput) -> Result<Ge
     Ok(output)
 }
 
+fn is_masked_for(principal: &Principal, output: &GetOutput) -> bool {
+    let record = &output.execution;
+    // A channel repeats to a thread what it reads, so even its own executions are masked.
+    record.message.is_some() || !PayloadAccess::of(principal).is_own(record.actor.as_ref())
+}
+
 async fn mask_secrets(
     api: &Api,
     principal: &Principal,
@@ -63,10 +72,9 @@ async fn mask_secrets(
     let id = input.execution_id;
     let access = PayloadAccess::of(principal);
     let requester = output.execution.actor.clone();
-    // A channel repeats to a thread what it reads, so even its own executions are masked.
     let is_own = access.is_own(requester.as_ref());
     let message = output.execution.message.clone();
-    if is_own && message.is_none() {
+    if !is_masked_for(principal, output) {
         return Ok(());
     }
     let secrets = if let Some(history) = history {

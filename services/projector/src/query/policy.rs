@@ -74,6 +74,12 @@ pub async fn explain(
         permit: _permit,
     } = history;
     let requester = last_verdict(&events).map(|it| it.facts.actor.clone());
+    secrets::wait_for_task(
+        &api.host,
+        &api.read_position,
+        crate::history::requester(&events),
+    )
+    .await?;
     let secrets = secrets::of_history(api, &events).await?;
     let explain_with = move |engine: Option<&Engine>| {
         let basis = Basis::of(hash, engine);

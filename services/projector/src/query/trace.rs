@@ -48,7 +48,7 @@ pub async fn get(api: &Api, principal: &Principal, input: GetInput) -> Result<Ge
     let more = max_entries.is_some_and(|max_entries| entries.len() > max_entries);
     entries.truncate(max_entries.unwrap_or(usize::MAX));
     let requester = requester(&history.events);
-    let is_masked = !PayloadAccess::of(principal).is_own(requester)
+    let is_masked = prepare_masking(api, principal, requester).await?
         && protect(
             &mut entries,
             &secrets::of_history(api, &history.events).await?,
@@ -62,6 +62,19 @@ pub async fn get(api: &Api, principal: &Principal, input: GetInput) -> Result<Ge
         entries,
         position: Some(history.position),
     })
+}
+
+/// Returns whether the trace is masked for this caller, and if so, waits until its secrets are known.
+async fn prepare_masking(
+    api: &Api,
+    principal: &Principal,
+    requester: Option<&Actor>,
+) -> Result<bool, Problem> {
+    if PayloadAccess::of(principal).is_own(requester) {
+        return Ok(false);
+    }
+    secrets::wait_for_task(&api.host, &api.read_position, requester).await?;
+    Ok(true)
 }
 
 /// Returns one page of a trace from the read model, which avoids reading a long history. Returns `None` if the
@@ -103,7 +116,7 @@ async fn get_page(
         .collect();
     position.advance(last);
     let requester = requester_actor.as_ref();
-    let is_masked = !PayloadAccess::of(principal).is_own(requester)
+    let is_masked = prepare_masking(api, principal, requester).await?
         && protect(
             &mut entries,
             &secrets::of_execution(api, &aggregate).await?,
