@@ -3,8 +3,8 @@
 
 One agent calls a reference server's `echo` tool directly, over stdio. Another calls it through `/mcp`, where the call
 is planned, evaluated, recorded, and executed by a bridge that also uses stdio to reach its own server. A third does so
-in a task, and a coding agent's hook decides on a file read. They alternate, one call at a time. Installs the server and
-SDK in a temporary directory, and stops only the processes that it started.
+in a task, a fourth requests progress notifications, and a coding agent's hook decides on a file read. They alternate,
+one call at a time. Installs the server and SDK in a temporary directory, and stops only the processes that it started.
 """
 
 import argparse
@@ -104,8 +104,13 @@ def governed_paths(check: Check) -> Iterator[dict[str, Callable[[int], float]]]:
 
 
 def measure(check: Check, calls: int) -> None:
-    with closing(Agent(check, "node", SERVER)) as direct, governed_paths(check) as governed:
+    with (
+        closing(Agent(check, "node", SERVER)) as direct,
+        closing(Agent(check, wants_progress=True)) as following,
+        governed_paths(check) as governed,
+    ):
         paths: dict[str, Callable[[int], float]] = {"direct": partial(ms, direct, "echo"), **governed}
+        paths["progress"] = partial(ms, following, "everything__echo")
         took: dict[str, list[float]] = {name: [] for name in paths}
         for number in range(WARM_UP + calls):
             for name, call in paths.items():

@@ -49,6 +49,9 @@ pub const WAIT_S_MAX: u64 = 3600;
 /// takes effect only after this wait.
 const SUBMIT_WAIT_MS: u64 = 200;
 
+/// The same for a call that wants progress or log messages. Only the feed carries them, so the first can be this late.
+const REPORTED_SUBMIT_WAIT_MS: u64 = 50;
+
 /// How long a result is delayed while its collection is recorded. If the client timed out meanwhile, its retry would
 /// repeat the effect.
 const COLLECTION_WAIT: Duration = Duration::from_secs(3);
@@ -218,11 +221,15 @@ impl Request {
             Deduplication::Join(join) => (Some(*join), None),
             Deduplication::Keyed(key) => (None, Some(key.as_str())),
         };
-        // Only the feed carries progress and log messages.
-        let may_wait = intent.wait_policy != WaitPolicy::Brief && !self.wants_reports();
+        let wait_ms = match (intent.wait_policy, self.wants_reports()) {
+            // A plan reports each of its events as progress.
+            (WaitPolicy::Brief, _) | (WaitPolicy::Plan, true) => None,
+            (WaitPolicy::Tool, true) => Some(REPORTED_SUBMIT_WAIT_MS),
+            (WaitPolicy::Tool | WaitPolicy::Plan, false) => Some(SUBMIT_WAIT_MS),
+        };
         let mut body = json!({
             "workspaceId": self.api.workspace, "text": intent.text, "channelKey": contracts::operations::intent::MCP_CHANNEL,
-            "mode": intent.mode, "join": join, "waitMs": may_wait.then_some(SUBMIT_WAIT_MS),
+            "mode": intent.mode, "join": join, "waitMs": wait_ms,
         });
         if let Value::Object(fields) = &mut body {
             fields.retain(|_, value| !value.is_null());
@@ -248,6 +255,11 @@ impl Request {
         let id = submitted.execution_id;
         let output = match submitted.result {
             Some(result) => {
+                if self.wants_reports() {
+                    Follower::new(self, id, intent.wait_policy, !is_joined)
+                        .catch_up()
+                        .await;
+                }
                 self.requests.finish(id);
                 result
             }

@@ -152,7 +152,8 @@ class ApiCheck(Check):
 class Agent:
     """An agent in a separate process. Given a command, it calls the tools of the server that the command starts."""
 
-    def __init__(self, check: Check, *server: str) -> None:
+    def __init__(self, check: Check, *server: str, wants_progress: bool = False) -> None:
+        self.wants_progress = wants_progress
         self.process = subprocess.Popen(
             [sys.executable, str(PARTS / "agent.py"), *server],
             cwd=check.root,
@@ -165,7 +166,8 @@ class Agent:
 
     def ask(self, tool: str, **arguments: Any) -> None:
         assert self.process.stdin
-        print(json.dumps({"tool": tool, "arguments": arguments}), file=self.process.stdin, flush=True)
+        call = {"tool": tool, "arguments": arguments, "progress": self.wants_progress}
+        print(json.dumps(call), file=self.process.stdin, flush=True)
 
     def answer(self) -> Any:
         assert self.process.stdout

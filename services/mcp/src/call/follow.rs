@@ -176,12 +176,17 @@ impl<'a> Follower<'a> {
         }
     }
 
-    /// Returns the result after a query has overtaken the feed. No report can follow the response.
+    /// Returns the result after a query has overtaken the feed.
     async fn finish(mut self) -> Result<GetOutput, ErrorData> {
         if self.request.wants_reports() {
-            let _ = timeout(FEED_CATCH_UP, self.forward_remaining()).await;
+            self.catch_up().await;
         }
         self.request.get(self.id, self.position).await
+    }
+
+    /// Forwards the reports of a finished execution, because none can follow the response.
+    pub async fn catch_up(&mut self) {
+        let _ = timeout(FEED_CATCH_UP, self.forward_remaining()).await;
     }
 
     async fn forward_remaining(&mut self) {

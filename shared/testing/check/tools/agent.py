@@ -24,13 +24,18 @@ async def main() -> None:
         await call(streamable_http_client(f"{os.environ['CONTROL_PLANE_URL']}/mcp", http_client=http))
 
 
+async def ignore_progress(progress: float, total: float | None, message: str | None) -> None:
+    """Its presence makes the SDK send a progress token."""
+
+
 async def call(server: Any) -> None:
     async with Client(server) as client:
         tools = (await client.list_tools()).tools
         print(json.dumps([tool.name for tool in tools]), flush=True)
         for line in iter(sys.stdin.readline, ""):
             call = json.loads(line)
-            result = await client.call_tool(call["tool"], call["arguments"])
+            callback = ignore_progress if call.get("progress") else None
+            result = await client.call_tool(call["tool"], call["arguments"], progress_callback=callback)
             while (execution := (result.meta or {}).get("control-plane/execution", {})).get("status") == "pending":
                 result = await client.call_tool("wait_for_result", {"executionId": execution["id"]})
             texts = [block.text for block in result.content if block.type == "text"]
