@@ -184,6 +184,26 @@ async fn the_backup_is_complete_when_its_cache_has_gaps_or_is_full() {
 }
 
 #[tokio::test]
+async fn cached_events_that_were_purged_are_not_shipped() {
+    let world = World::one_server(1).await;
+    let place = Place::new();
+    place.attach(&world).await;
+    let journal = world.journal().await;
+    let archiver = archiver_of(&world).await;
+    archiver.migrate(|| {}).await.unwrap();
+    let mut shipper = Shipper::new(&archiver).with_cache(journal.read_cache());
+    shipper.ship().await.unwrap();
+    append_and_receive(&*journal, &[10; 3]).await;
+    assert!(journal.read_cache().bytes() > 0);
+
+    let broker = async_nats::jetstream::new(world.raw_client().await.unwrap());
+    let stream = broker.get_stream(STREAM.name()).await.unwrap();
+    stream.purge().sequence(2).await.unwrap();
+    let error = format!("{:?}", shipper.ship().await.err());
+    assert!(error.contains("Missing"), "{error}");
+}
+
+#[tokio::test]
 async fn cached_events_that_the_broker_has_lost_are_not_shipped() {
     for receives_more in [false, true] {
         let mut world = World::one_server(1).await;
