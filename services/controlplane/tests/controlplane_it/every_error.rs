@@ -237,8 +237,15 @@ async fn timeouts(stage: &Stage) -> BTreeMap<Code, Vec<(Transport, Reply)>> {
 async fn one_too_many(stage: &Stage) -> Vec<(Transport, Reply)> {
     let list = request("busy", OperationName::ExecutionList, json!({}));
     let limit = Limits::default().in_flight_per_principal_max;
-    let places = OneTooMany::of(&stage.plane, "busy", limit).await;
-    let replies = list.through_all(stage).await;
+    let until = Instant::now() + PATIENCE;
+    let replies = loop {
+        let places = OneTooMany::of(&stage.plane, "busy", limit).await;
+        let replies = list.through_all(stage).await;
+        if places.release().await {
+            break replies;
+        }
+        assert!(Instant::now() < until, "the request slots always expired");
+    };
     for (_, reply) in &replies {
         let detail = reply.body["detail"].as_str().unwrap();
         assert!(
@@ -246,7 +253,6 @@ async fn one_too_many(stage: &Stage) -> Vec<(Transport, Reply)> {
             "{reply:#?}"
         );
     }
-    places.are_free().await;
     let until = Instant::now() + PATIENCE;
     while !list.through(stage, Transport::Http).await.is_answer() {
         assert!(

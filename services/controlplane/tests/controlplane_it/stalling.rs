@@ -66,13 +66,15 @@ impl OneTooMany {
         Self { streams }
     }
 
-    /// Completes every request, which frees its slot.
-    pub async fn are_free(self) {
+    /// Completes every request, which frees its slot. Returns false if the service had stopped waiting for a body.
+    pub async fn release(self) -> bool {
+        let mut were_held = true;
         for mut stream in self.streams {
-            stream.write_all(b"{}").await.unwrap();
             let mut answer = [0; 15];
-            stream.read_exact(&mut answer).await.unwrap();
-            assert_eq!(&answer, b"HTTP/1.1 200 OK");
+            were_held &= stream.write_all(b"{}").await.is_ok()
+                && stream.read_exact(&mut answer).await.is_ok()
+                && &answer == b"HTTP/1.1 200 OK";
         }
+        were_held
     }
 }
