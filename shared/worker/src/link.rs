@@ -120,7 +120,7 @@ impl Link {
         let (denial_sender, denials) = watch::channel(0);
         let outage = Outage::default();
         let addresses: Vec<&str> = url.split(',').map(str::trim).collect();
-        let mut options = if password.contains("BEGIN NATS USER JWT") {
+        let mut options = if connection::is_jwt_credentials(password) {
             // Restore the final line break, which the parser needs and callers trim.
             ConnectOptions::with_credentials(&format!("{password}\n"))?
         } else {
@@ -132,7 +132,7 @@ impl Link {
         if let Some((certificate, key)) = tls.client {
             options = options.add_client_certificate(certificate, key);
         }
-        let client = options
+        let options = options
             .name("worker")
             .custom_inbox_prefix(format!("_INBOX_{user}"))
             .subscription_capacity(WAITING_MAX)
@@ -146,9 +146,8 @@ impl Link {
                     outage.report(&event);
                 }
                 std::future::ready(())
-            })
-            .connect(addresses)
-            .await?;
+            });
+        let client = connection::log_in(options, addresses).await?;
         Ok(Self {
             client,
             refused: Arc::new(Mutex::new(denials)),

@@ -1,4 +1,4 @@
-//! A connection to a NATS broker, shared by `journal` and by the API client's NATS transport.
+//! A connection to a NATS broker, shared by `journal`, the worker kit and the API client's NATS transport.
 //!
 //! This crate deliberately defines no subjects and performs no JetStream operations.
 //!
@@ -9,6 +9,7 @@
 
 pub mod call_error;
 pub mod headers;
+mod login;
 mod options;
 pub mod request;
 pub mod startup;
@@ -17,6 +18,7 @@ mod unavailable;
 pub mod version;
 
 pub use self::{
+    login::log_in,
     options::{BrokerTls, Options, is_jwt_credentials},
     state::{Connection, Reconnections},
     unavailable::Unavailable,

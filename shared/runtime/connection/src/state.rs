@@ -9,7 +9,7 @@ use std::{
     time::Duration,
 };
 
-use async_nats::{Client, ConnectErrorKind, Event, ServerAddr, ServerError};
+use async_nats::{Client, Event, ServerAddr, ServerError};
 use tokio::{sync::watch, time::timeout};
 
 use crate::options::{Options, is_jwt_credentials};
@@ -33,10 +33,6 @@ const SUBSCRIPTION_MESSAGES: usize = 65_536;
 /// How long to wait for the NATS client to report a connection that it has already established.
 const CONNECTED_EVENT_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// How often a rejected login is retried. A broker that reloads its users rejects every client that has connected but not
-/// yet sent its credentials, and `up` reloads twice for each change.
-const LOGIN_RETRIES: usize = 2;
-
 /// A connection that reconnects automatically. Clones share it.
 #[derive(Clone)]
 pub struct Connection {
@@ -49,21 +45,6 @@ pub struct Connection {
 impl Connection {
     /// Connects without checking that the broker is supported.
     pub async fn open(options: &Options) -> Result<Self, async_nats::ConnectError> {
-        let mut retries = 0;
-        loop {
-            match Self::open_once(options).await {
-                Err(error)
-                    if error.kind() == ConnectErrorKind::AuthorizationViolation
-                        && retries < LOGIN_RETRIES =>
-                {
-                    retries += 1;
-                }
-                result => return result,
-            }
-        }
-    }
-
-    async fn open_once(options: &Options) -> Result<Self, async_nats::ConnectError> {
         let (epoch, epoch_receiver) = watch::channel(0);
         let (refusal, rejection_receiver) = watch::channel(String::new());
         let connected = Arc::new(AtomicBool::new(false));
@@ -110,7 +91,7 @@ impl Connection {
             .split(',')
             .map(str::parse)
             .collect::<Result<Vec<ServerAddr>, _>>()?;
-        let client = broker.connect(addresses).await?;
+        let client = crate::log_in(broker, addresses).await?;
         // The NATS client emits its `Connected` event shortly after `connect` returns. Wait for that event, or the
         // first request would mistake it for a reconnection.
         let mut epoch_receiver = epoch_receiver;
