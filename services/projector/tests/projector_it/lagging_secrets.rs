@@ -7,7 +7,7 @@ use contracts::{
 use serde_json::{Value, json};
 
 use super::{
-    in_process::{AUDITOR, Caller, World},
+    in_process::{AUDITOR, Caller, READER, World},
     queries::connect,
     story::submission,
 };
@@ -39,12 +39,15 @@ async fn a_call_is_withheld_until_the_secrets_of_its_task_are_known() {
     assert_eq!(auditor.post("execution.get", &outside).await.0, 200);
 
     let plain = json!({ "executionId": id });
-    let with_payloads = json!({ "executionId": id, "includePayloads": true });
+    let with_payloads =
+        json!({ "executionId": id, "includePayloads": true, "revealSecrets": false });
     let feed = format!("/v1/executions/{id}/events");
+    // One principal may run only two of these at once.
+    let reader = projector.caller(READER);
     let withheld = tokio::join!(
         auditor.post("execution.get", &with_payloads),
         auditor.post("trace.get", &with_payloads),
-        auditor.post("policy.explain", &plain),
+        reader.post("policy.explain", &plain),
         auditor.get(&feed),
     );
     for response in <[_; 4]>::from(withheld) {
