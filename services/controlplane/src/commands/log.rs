@@ -42,6 +42,9 @@ pub struct Args {
 #[serde(rename_all = "camelCase")]
 struct Call {
     requested_at: Timestamp,
+    /// The calls of a plan share their request, so each is shown with the time of its outcome instead.
+    #[serde(skip)]
+    shown_at: Timestamp,
     execution_id: ExecutionId,
     caller: Option<PrincipalId>,
     /// The host that the caller works for, such as a developer.
@@ -126,11 +129,17 @@ async fn fetch_calls(api: &Api, id: ExecutionId) -> Result<Vec<Call>, Failure> {
         return Ok(Vec::new());
     };
     let calls = found.calls.filter(|it| !it.is_empty());
+    let is_plan = calls.as_ref().is_some_and(|it| it.len() > 1);
     let describe = |summary: CallSummary| {
         let mut values = found.values.iter().flatten();
         let values = values.find(|it| Some(&it.step_id) == summary.step_id.as_ref());
         Call {
             requested_at: record.created_at,
+            shown_at: if is_plan {
+                summary.at
+            } else {
+                record.created_at
+            },
             execution_id: id,
             caller: record.actor.as_ref().map(|it| it.id.clone()),
             via: record.actor.as_ref().and_then(|it| it.via.clone()),
@@ -151,7 +160,7 @@ async fn fetch_calls(api: &Api, id: ExecutionId) -> Result<Vec<Call>, Failure> {
 impl Call {
     fn render(&self, screen: Screen, chars_max: usize) -> String {
         let summary = &self.summary;
-        let time = self.requested_at.to_string();
+        let time = self.shown_at.to_string();
         let time = time.split('.').next().unwrap_or_default().replace('T', " ");
         let caller = self.caller.as_ref().map(|it| format!("  {it}"));
         let via = self.via.as_ref().map(|it| format!(" via {it}"));

@@ -371,3 +371,23 @@ async fn commands_return_the_same_results_over_nats() {
         assert_eq!(parsed(&http), parsed(&nats), "{words:?}");
     }
 }
+
+#[tokio::test]
+async fn the_log_shows_when_each_call_of_a_plan_finished() {
+    let world = World::up().await;
+    let steps = serde_json::json!([
+        { "id": "first", "uses": "core.echo/echo", "with": {} },
+        { "id": "pause", "uses": "core.wait/wait", "with": { "ms": 1000 }, "after": ["first"] },
+        { "id": "second", "uses": "core.echo/echo", "with": {}, "after": ["pause"] },
+    ]);
+    let draft = serde_json::json!({ "steps": steps }).to_string();
+    world
+        .type_in(&["intent", "submit", "Echo", "--draft", &draft, "--watch"])
+        .exits(0);
+    let log = world.type_in(&["log"]).out;
+    let times: Vec<_> = log
+        .lines()
+        .filter_map(|it| Some(it.split_once(" UTC")?.0))
+        .collect();
+    assert!(times.first() > times.last(), "{log}");
+}
