@@ -10,6 +10,7 @@ use std::{
     time::Duration,
 };
 
+use anyhow::Context as _;
 use client::{api::Api, failure::Failure};
 use contracts::{
     event::EventName,
@@ -17,11 +18,12 @@ use contracts::{
     operations::intent::SubmitOutput,
     position::{Position, Positions, StreamId},
     registry::OperationName,
+    subject::AggregateId,
 };
 use journal::{
-    Streams as _,
+    Aggregates as _, Streams as _,
+    history::ReadConsistency,
     jetstream::JetStreamJournal,
-    stored::Entry,
     tail::{Scope, Tail},
 };
 use serde_json::{Value, json};
@@ -44,10 +46,6 @@ const RETRIES_MAX: u32 = 100;
 
 /// The delay before a rate-limited submission is retried.
 const RETRY_DELAY: Duration = Duration::from_millis(100);
-
-/// How many log entries before an execution's completion are searched for its events, which are interleaved with
-/// those of other executions.
-const SEARCH_WINDOW: u64 = 20_000;
 
 /// How fast executions are submitted.
 #[derive(Debug, Clone, Copy)]
@@ -200,43 +198,28 @@ impl Load {
 
     /// Returns the stored events of the most recently completed execution.
     pub async fn pattern(&self) -> Result<Vec<PatternEvent>, Failure> {
-        let entries = self.last_execution().await?;
-        let events = entries.iter().filter_map(|entry| {
-            let recorded = entry.recorded.as_ref().ok()?;
-            Some(PatternEvent::new(recorded.subject.event, &entry.raw))
+        let last = self.completions.lock().last.clone();
+        let aggregate = last.context("no execution has completed")?;
+        let history = self.journal.load(&aggregate, ReadConsistency::Confirmed);
+        let history = history.await.context("cannot load the last execution")?;
+        let stream = self.journal.stream_count().stream_of(&aggregate);
+        let sequences = history.iter().map(|(at, _)| at.sequence).collect();
+        let stored = self
+            .journal
+            .fetch(stream, sequences)
+            .await
+            .map_err(read_error)?;
+        let events = history.iter().map(|(at, recorded)| {
+            let raw = stored
+                .get(&at.sequence)
+                .context("an event of the last execution is missing")?;
+            Ok(PatternEvent::new(recorded.subject.event, raw))
         });
-        Ok(events.collect())
+        events.collect()
     }
 
     pub async fn events_per_execution(&self) -> Result<u64, Failure> {
-        Ok(self.last_execution().await?.len().max(1) as u64)
-    }
-
-    async fn last_execution(&self) -> Result<Vec<Entry>, Failure> {
-        let last = self.completions.lock().last;
-        let Some((stream, sequence)) = last else {
-            return Err(Failure::Unsuccessful(
-                "no execution has completed".to_owned(),
-            ));
-        };
-        let after = sequence.saturating_sub(SEARCH_WINDOW);
-        let mut read = Vec::new();
-        let mut reached = after;
-        while reached < sequence {
-            let most = usize::try_from(sequence - reached).unwrap_or(usize::MAX);
-            let some = self.journal.read(stream, reached, most.min(1000)).await;
-            let some = some.map_err(read_error)?;
-            let Some(last) = some.last() else { break };
-            reached = last.position.sequence;
-            read.extend(some);
-        }
-        let id = |entry: &Entry| {
-            let recorded = entry.recorded.as_ref().ok()?;
-            recorded.subject.aggregate.execution_id()
-        };
-        let of = read.last().and_then(id);
-        read.retain(|entry| id(entry) == of);
-        Ok(read)
+        Ok(self.pattern().await?.len().max(1) as u64)
     }
 }
 
@@ -263,7 +246,7 @@ struct Completions(Mutex<CompletionState>);
 struct CompletionState {
     awaited: HashMap<ExecutionId, oneshot::Sender<Instant>>,
     early: HashMap<ExecutionId, Instant>,
-    last: Option<(StreamId, u64)>,
+    last: Option<AggregateId>,
 }
 
 impl Completions {
@@ -299,7 +282,7 @@ async fn read_completions(mut tail: Box<dyn Tail>, completions: Arc<Completions>
             continue;
         };
         let mut waiting = completions.lock();
-        waiting.last = Some((entry.position.stream, entry.position.sequence));
+        waiting.last = Some(recorded.subject.aggregate.clone());
         match waiting.awaited.remove(&id) {
             // The submitter may have stopped waiting.
             Some(waiting) => drop(waiting.send(now)),
