@@ -147,7 +147,7 @@ impl Link {
                 }
                 std::future::ready(())
             });
-        let client = connection::log_in(options, addresses).await?;
+        let client = Box::pin(connection::log_in(options, addresses)).await?;
         Ok(Self {
             client,
             refused: Arc::new(Mutex::new(denials)),

@@ -91,7 +91,7 @@ impl Connection {
             .split(',')
             .map(str::parse)
             .collect::<Result<Vec<ServerAddr>, _>>()?;
-        let client = crate::log_in(broker, addresses).await?;
+        let client = Box::pin(crate::log_in(broker, addresses)).await?;
         // The NATS client emits its `Connected` event shortly after `connect` returns. Wait for that event, or the
         // first request would mistake it for a reconnection.
         let mut epoch_receiver = epoch_receiver;
