@@ -100,6 +100,11 @@ pub async fn wait_for_task(
     if task_of(requester).is_none() {
         return Ok(());
     }
+    wait_for_all(host, read_position).await
+}
+
+/// Waits until the read model knows every secret that is in the log now.
+pub async fn wait_for_all(host: &Host, read_position: &ReadPosition) -> Result<(), Problem> {
     let end = log::end_positions(host, host.journal.streams()).await?;
     read_position.wait_for(Some(&end)).await
 }

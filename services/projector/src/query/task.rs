@@ -55,6 +55,12 @@ pub async fn get(api: &Api, principal: &Principal, input: GetInput) -> Result<Ge
         .await
         .map_err(log::load_error)?;
     check_owner(principal, &catalogue, &task, id)?;
+    let access = PayloadAccess::of(principal);
+    let agent = task.access.agent();
+    let is_masked = !access.is_own(agent.as_ref());
+    if is_masked {
+        secrets::wait_for_all(&api.host, &api.read_position).await?;
+    }
     let filter = ExecutionFilter {
         task: Some(id),
         owner: ownership::limit(principal, OperationName::TaskGet).cloned(),
@@ -66,8 +72,6 @@ pub async fn get(api: &Api, principal: &Principal, input: GetInput) -> Result<Ge
         return Err(Problem::of(Code::TaskNotFound));
     }
 
-    let access = PayloadAccess::of(principal);
-    let agent = task.access.agent();
     if agent.is_some() {
         access.note_read(agent.as_ref(), Target::Any);
     }
@@ -97,7 +101,7 @@ pub async fn get(api: &Api, principal: &Principal, input: GetInput) -> Result<Ge
             id: it.execution_id,
         })
     });
-    if !access.is_own(task.access.agent().as_ref()) {
+    if is_masked {
         let mut collector = SecretCollector::default();
         for declared in record.declared_steps.iter().flatten() {
             collector.add_declared(&declared.step, workspace, &catalogue);

@@ -41,6 +41,7 @@ async fn a_call_is_withheld_until_the_secrets_of_its_task_are_known() {
     let plain = json!({ "executionId": id });
     let with_payloads =
         json!({ "executionId": id, "includePayloads": true, "revealSecrets": false });
+    let whole_task = json!({ "taskId": task["id"] });
     let feed = format!("/v1/executions/{id}/events");
     // One principal may run only two of these at once.
     let reader = projector.caller(READER);
@@ -48,9 +49,10 @@ async fn a_call_is_withheld_until_the_secrets_of_its_task_are_known() {
         auditor.post("execution.get", &with_payloads),
         auditor.post("trace.get", &with_payloads),
         reader.post("policy.explain", &plain),
+        reader.post("task.get", &whole_task),
         auditor.get(&feed),
     );
-    for response in <[_; 4]>::from(withheld) {
+    for response in <[_; 5]>::from(withheld) {
         Caller::refused(&response, 503, "POSITION_NOT_REACHED");
     }
 
@@ -60,5 +62,8 @@ async fn a_call_is_withheld_until_the_secrets_of_its_task_are_known() {
         assert_eq!(body["secretsMasked"], true, "{body}");
         assert!(!body.to_string().contains(SECRET), "{body}");
     }
+    let (_, body) = auditor.post("task.get", &whole_task).await;
+    assert_eq!(body["timeline"].as_array().unwrap().len(), 2, "{body}");
+    assert!(!body.to_string().contains(SECRET), "{body}");
     projector.stop().await;
 }
