@@ -13,7 +13,7 @@ use ops::doctor::{
 };
 use serde::Serialize;
 use terminal::{
-    screen::{Screen, sanitize_text},
+    screen::{Screen, count, sanitize_text},
     session::GlobalArgs,
 };
 
@@ -193,12 +193,16 @@ pub fn render_report(screen: Screen, report: &Report) -> String {
             about = "";
         }
     }
-    lines.push(match report.wrong {
-        0 => screen.success("no problems found"),
-        wrong => screen.alert(&match wrong {
-            1 => "1 problem found".to_owned(),
-            wrong => format!("{wrong} problems found"),
-        }),
-    });
+    lines.push(render_total(screen, report));
     lines.join("\n")
+}
+
+fn render_total(screen: Screen, report: &Report) -> String {
+    let findings = report.groups.iter().flat_map(|group| &group.findings);
+    let warnings = findings.filter(|it| it.state == State::Warning).count();
+    match (report.wrong as u64, warnings as u64) {
+        (0, 0) => screen.success("no problems found"),
+        (0, warnings) => screen.waiting(&format!("passed with {}", count(warnings, "warning"))),
+        (wrong, _) => screen.alert(&format!("{} found", count(wrong, "problem"))),
+    }
 }

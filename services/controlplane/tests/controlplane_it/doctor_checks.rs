@@ -367,5 +367,6 @@ async fn streams_and_users_are_checked_on_a_broker_without_services() {
         "survive a power failure",
         "11 of the broker's users",
         "has no storage",
+        "passed with 1 warning",
     ]);
 }
