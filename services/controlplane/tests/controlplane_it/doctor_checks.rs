@@ -326,6 +326,10 @@ async fn a_control_plane_passes_all_checks_until_it_is_broken() {
         healthy.stdout_has(&format!("\"about\":\"{group}\""));
     }
 
+    world
+        .type_in(&["access-log", "--kind", "sign_in_failed"])
+        .stdout_has("no matching records");
+
     // Introduce a wrong broker password and a revoked token, which also leaves no approver.
     fs::write(world.path("secrets/planner.password"), "another").unwrap();
     world.ask(&["user", "revoke", "approver"]);

@@ -51,15 +51,20 @@ impl Probe {
 }
 
 pub async fn probe_all(setup: &Setup) -> Vec<Probe> {
-    let mut targets: Vec<(String, String, &str)> = Vec::new();
+    let mut targets = Vec::new();
     if let Some(context) = &setup.context {
-        targets.push(("the API".to_owned(), context.url.clone(), "/v1/me"));
+        // The access log would record a probe without a token as a failed sign-in.
+        let identity = context.select_identity(None, "admin").ok();
+        let token = identity.map(|it| it.token.as_str());
+        targets.push(("the API".to_owned(), context.url.clone(), "/v1/me", token));
         let queries = context.queries_url.iter();
-        targets.extend(queries.map(|url| ("the query API".to_owned(), url.clone(), "/v1/me")));
+        targets
+            .extend(queries.map(|url| ("the query API".to_owned(), url.clone(), "/v1/me", token)));
     }
     let services = setup.services.iter();
-    targets
-        .extend(services.map(|(service_name, url)| (service_name.clone(), url.clone(), "/readyz")));
+    targets.extend(
+        services.map(|(service_name, url)| (service_name.clone(), url.clone(), "/readyz", None)),
+    );
     let tls = outbound::Tls {
         ca_file: setup.ca_file().map(Into::into),
         ..setup
@@ -69,9 +74,16 @@ pub async fn probe_all(setup: &Setup) -> Vec<Probe> {
             .unwrap_or_default()
     };
     let mut probes = Vec::new();
-    for (service_name, url, path) in targets {
+    for (service_name, url, path, token) in targets {
         let (probe_reply, clock) = match &api::client_at(&url, tls.clone()) {
-            Ok(client) => probe_url(client, &format!("{}{path}", url.trim_end_matches('/'))).await,
+            Ok(client) => {
+                probe_url(
+                    client,
+                    &format!("{}{path}", url.trim_end_matches('/')),
+                    token,
+                )
+                .await
+            }
             Err(failure) => (Reply::NoResponse(failure.to_string()), None),
         };
         probes.push(Probe {
@@ -84,9 +96,17 @@ pub async fn probe_all(setup: &Setup) -> Vec<Probe> {
     probes
 }
 
-async fn probe_url(client: &reqwest::Client, url: &str) -> (Reply, Option<ClockSample>) {
+async fn probe_url(
+    client: &reqwest::Client,
+    url: &str,
+    token: Option<&str>,
+) -> (Reply, Option<ClockSample>) {
+    let mut request = client.get(url).timeout(PROBE_TIMEOUT);
+    if let Some(token) = token {
+        request = request.bearer_auth(token);
+    }
     let sent = System.now();
-    let response = match client.get(url).timeout(PROBE_TIMEOUT).send().await {
+    let response = match request.send().await {
         Ok(response) => response,
         Err(error) => return (Reply::NoResponse(outbound::cause(&error)), None),
     };
@@ -104,7 +124,7 @@ async fn probe_url(client: &reqwest::Client, url: &str) -> (Reply, Option<ClockS
     let probe_reply = match status {
         StatusCode::OK => Reply::Ready,
         // A rejection in the API's own error format shows that it is up. It rejects the probe because there is no
-        // token, or because this address accepts only commands.
+        // valid token, or because this address accepts only commands.
         _ if is_api_rejection => Reply::Ready,
         StatusCode::SERVICE_UNAVAILABLE => {
             Reply::NotReady(reasons(&response.json().await.unwrap_or_default()))
@@ -150,12 +170,9 @@ pub fn evaluate(probes: &[Probe]) -> Vec<Finding> {
                 ),
                 "correct the address or the proxy configuration",
             ),
-            Reply::NoResponse(cause) if service_name.contains("executor") => Finding::problem(
-format!("{service_name} is not responding at {url}: {cause}"),
-"start it or check network access; if it exited, its log shows why"),
-Reply::NoResponse(cause) => Finding::problem(
+            Reply::NoResponse(cause) => Finding::problem(
                 format!("{service_name} is not responding at {url}: {cause}"),
-                "start it or check network access; if it exited, its log shows why",
+                "start it, for example with `controlplane up`, or check network access; if it exited, its log shows why",
             ),
         },
     );
