@@ -21,6 +21,8 @@ mod agent_calls;
 mod agent_listing;
 #[path = "controlplane_it/agent_plans.rs"]
 mod agent_plans;
+#[path = "controlplane_it/agent_rate_limits.rs"]
+mod agent_rate_limits;
 #[path = "controlplane_it/agent_versions.rs"]
 mod agent_versions;
 #[path = "controlplane_it/api_examples.rs"]

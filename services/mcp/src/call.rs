@@ -377,13 +377,18 @@ impl Request {
             include_summaries: self.can_confirm().then_some(true),
             at_least,
         };
-        let output = self.api.call(OperationName::ExecutionGet, &input).await;
+        let output = self
+            .api
+            .retry_while_busy(OperationName::ExecutionGet, &input)
+            .await;
         output.map_err(|failure| match &failure {
             Failure::Rejected(rejection) if matches!(rejection.status, 403 | 404) => {
                 ErrorData::invalid_params(failure.to_string(), None)
             }
-            Failure::Rejected(rejection) if rejection.status == 410 => ErrorData::invalid_params(format!("execution {execution_id} {ERASED}"), None),
-Failure::Rejected(rejection) if rejection.status == 401 => {
+            Failure::Rejected(rejection) if rejection.status == 410 => {
+                ErrorData::invalid_params(format!("execution {execution_id} {ERASED}"), None)
+            }
+            Failure::Rejected(rejection) if rejection.status == 401 => {
                 let message = format!(
                     "the credential was revoked or has expired, so the result of execution {execution_id} is \
                      not available. Do not repeat the call: ask an operator to check the execution."

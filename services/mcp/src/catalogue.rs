@@ -167,7 +167,12 @@ pub(crate) async fn fetch(api: &Api, selection: &Selection) -> Result<Listing, E
 
 /// Converts an API failure to an MCP error.
 pub fn protocol_error(failure: &Failure) -> ErrorData {
-    ErrorData::internal_error(failure.to_string(), None)
+    let message = if let Failure::Rejected(rejection) = failure {
+        format!("{failure}: {}", rejection.detail)
+    } else {
+        failure.to_string()
+    };
+    ErrorData::internal_error(message, None)
 }
 
 /// Returns the tool name of an action, such as `support_refunds__refund`.

@@ -191,7 +191,9 @@ pub async fn cancel(api: &Api, execution_id: ExecutionId, reason: String) -> Res
         cancelled_by: api.principal.clone(),
         reason: Some(reason),
     };
-    let _: CancelOutput = api.call(OperationName::ExecutionCancel, &input).await?;
+    let _: CancelOutput = api
+        .retry_while_busy(OperationName::ExecutionCancel, &input)
+        .await?;
     Ok(())
 }
 
@@ -202,7 +204,8 @@ pub async fn report(api: &Api, execution_id: ExecutionId, state: CallerState) {
         execution_id,
         state,
     };
-    let reported = api.call::<CallerReportOutput>(OperationName::ExecutionCallerReport, &input);
+    let reported =
+        api.retry_while_busy::<CallerReportOutput>(OperationName::ExecutionCallerReport, &input);
     log_failure(reported.await.map(drop));
 }
 

@@ -38,7 +38,10 @@ pub async fn is_stale(api: &Api, record: &ExecutionRecord) -> bool {
 async fn has_later_write(api: &Api, record: &ExecutionRecord) -> Option<bool> {
     let input =
         json!({ "actorId": api.principal, "updatedFrom": record.updated_at, "limit": LATER_MAX });
-    let listed: ListOutput = match api.call(OperationName::ExecutionList, &input).await {
+    let listed: ListOutput = match api
+        .retry_while_busy(OperationName::ExecutionList, &input)
+        .await
+    {
         Ok(listed) => listed,
         Err(failure) => return Some(failure.status() != Some(403)),
     };

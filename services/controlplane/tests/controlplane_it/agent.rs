@@ -229,22 +229,7 @@ impl Office {
 
     pub async fn agent_with(&self, token: String, wait_s: u32) -> Agent {
         let url = self.world.context_field("/url");
-        let mut agent = Agent {
-            http: client::api::client().unwrap(),
-            url: format!("{url}/mcp?wait={wait_s}"),
-            token,
-            session: None,
-            requests: AtomicU64::new(1),
-        };
-        let params = json!({
-            "protocolVersion": "2025-11-25", "capabilities": {},
-            "clientInfo": { "name": "test", "version": "1" },
-        });
-        let hello = json!({ "jsonrpc": "2.0", "id": 0, "method": "initialize", "params": params });
-        let response = agent.send(Method::POST, &hello).await;
-        let session = response.headers()["mcp-session-id"].to_str().unwrap();
-        agent.session = Some(session.to_owned());
-        agent
+        Agent::connect(format!("{url}/mcp?wait={wait_s}"), token).await
     }
 
     pub fn approve(&self, execution: &str) {
@@ -278,6 +263,25 @@ impl Office {
 }
 
 impl Agent {
+    pub async fn connect(url: String, token: String) -> Self {
+        let mut agent = Self {
+            http: client::api::client().unwrap(),
+            url,
+            token,
+            session: None,
+            requests: AtomicU64::new(1),
+        };
+        let params = json!({
+            "protocolVersion": "2025-11-25", "capabilities": {},
+            "clientInfo": { "name": "test", "version": "1" },
+        });
+        let hello = json!({ "jsonrpc": "2.0", "id": 0, "method": "initialize", "params": params });
+        let response = agent.send(Method::POST, &hello).await;
+        let session = response.headers()["mcp-session-id"].to_str().unwrap();
+        agent.session = Some(session.to_owned());
+        agent
+    }
+
     async fn send(&self, method: Method, message: &Value) -> reqwest::Response {
         self.try_send(method, message)
             .await

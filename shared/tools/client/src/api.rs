@@ -23,7 +23,7 @@ use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use self::nats::Nats;
 use crate::{
     context::{Context, Identity},
-    failure::{ApiRejection, Failure},
+    failure::{ApiRejection, DroppedConnection, Failure},
 };
 
 /// A client that has a token but has not looked up its principal and workspace yet.
@@ -349,11 +349,10 @@ fn unreachable_error(url: &str, error: reqwest::Error) -> Failure {
         let message = format!("cannot reach `{url}`");
         return Failure::unreachable(message, format!("{cause}\n{advice}"));
     }
-    let message = if error.is_timeout() {
+    if error.is_timeout() {
         let seconds = REQUEST_TIMEOUT.as_secs();
-        format!("`{url}` did not respond within {seconds} s")
-    } else {
-        format!("the connection to `{url}` was interrupted")
-    };
-    Failure::unreachable(message, cause)
+        return Failure::unreachable(format!("`{url}` did not respond within {seconds} s"), cause);
+    }
+    let message = format!("the connection to `{url}` was interrupted");
+    Failure::unreachable(message, DroppedConnection(cause))
 }

@@ -38,6 +38,11 @@ pub enum Failure {
     Other(#[from] anyhow::Error),
 }
 
+/// The source of [`Failure::Unreachable`] if the server accepted the connection, but closed it before its response ended.
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
+pub(crate) struct DroppedConnection(pub String);
+
 /// An error response from the server. More lenient than `contracts::problem::Problem`, because a newer server may
 /// send codes that this build does not recognize.
 #[derive(Debug, Clone, Serialize, Deserialize)]

@@ -1,4 +1,4 @@
-//! Repeats a query after transient errors: a lost connection, a rate limit or an unavailable service.
+//! Repeats a request after transient errors: a lost connection, a rate limit or an unavailable service.
 
 use std::time::Duration;
 
@@ -6,7 +6,10 @@ use contracts::registry::OperationName;
 use serde::{Serialize, de::DeserializeOwned};
 use tokio::time::{Instant, sleep};
 
-use crate::{api::Api, failure::Failure};
+use crate::{
+    api::Api,
+    failure::{DroppedConnection, Failure},
+};
 
 const FIRST_DELAY: Duration = Duration::from_millis(250);
 const DELAY_MAX: Duration = Duration::from_secs(8);
@@ -16,6 +19,8 @@ const DELAY_MAX: Duration = Duration::from_secs(8);
 pub struct RetryLimits {
     /// Applies while the control plane does not respond.
     pub unreachable: Duration,
+    /// Applies while it accepts connections and drops them, as it does far beyond its connection limit.
+    pub dropped: Duration,
     /// Applies while it responds with a transient error.
     pub busy: Duration,
 }
@@ -24,22 +29,43 @@ impl RetryLimits {
     /// For a command's first request. A wrong address is reported quickly.
     pub const FIRST_REQUEST: Self = Self {
         unreachable: Duration::from_secs(1),
+        dropped: Duration::from_secs(1),
         ..Self::IN_PROGRESS
     };
 
     /// For work that has already started. It outlasts a restart of the control plane.
     pub const IN_PROGRESS: Self = Self {
         unreachable: Duration::from_mins(2),
+        dropped: Duration::from_mins(2),
         busy: Duration::from_mins(2),
     };
 
     pub const FOREVER: Self = Self {
         unreachable: Duration::MAX,
+        dropped: Duration::MAX,
         busy: Duration::MAX,
+    };
+
+    /// For an agent that is waiting. Most MCP clients time out after a minute.
+    const WHILE_BUSY: Self = Self {
+        unreachable: Duration::ZERO,
+        dropped: Duration::from_secs(30),
+        busy: Duration::from_secs(30),
     };
 }
 
 impl Api {
+    /// Like [`Self::call`], but retries while the control plane is busy, so that an overload does not lose the result or
+    /// the cancellation of accepted work. The operation must be safe to repeat.
+    pub async fn retry_while_busy<O: DeserializeOwned>(
+        &self,
+        operation: OperationName,
+        input: &impl Serialize,
+    ) -> Result<O, Failure> {
+        self.query_with_retries(operation, input, RetryLimits::WHILE_BUSY, |_, _| {})
+            .await
+    }
+
     /// Like [`Self::call`], with exponential backoff that respects `Retry-After`. `on_retry` receives each transient
     /// error and the delay that follows it.
     pub async fn query_with_retries<O: DeserializeOwned>(
@@ -60,8 +86,12 @@ impl Api {
                 && matches!(rejection.status, 429 | 502..=504)
             {
                 (limits.busy, rejection.retry_after)
-            } else if matches!(failure, Failure::Unreachable { .. }) {
-                (limits.unreachable, None)
+            } else if let Failure::Unreachable { source, .. } = &failure {
+                if source.is::<DroppedConnection>() {
+                    (limits.dropped, None)
+                } else {
+                    (limits.unreachable, None)
+                }
             } else {
                 return Err(failure);
             };

@@ -224,6 +224,6 @@ impl Key {
 }
 
 fn limit_error(violation: &str) -> HttpRejection {
-    let detail = format!("{violation}: retry after the delay in `Retry-After`");
+    let detail = format!("{violation}: retry in one second");
     Problem::new(Code::RateLimited, detail).into()
 }
