@@ -17,9 +17,10 @@ use contracts::{
 use worker::Failure;
 
 use crate::{
+    credentials_error::{Cause, CredentialsError},
     file::{BridgeFileError, McpServer, Personal, Process, Remote, Setting, Tools},
     remote::{
-        Cause, Connection, CredentialsError, Secrets,
+        Connection, Secrets,
         stored::{Credential, Slot, StoredCredential},
     },
     sign_in::{self, Authorizer, ServerKind},
@@ -161,7 +162,7 @@ impl Server {
     }
 
     fn remote(remote: &Remote, kind: ServerKind) -> Result<Self, BridgeFileError> {
-        let url = crate::remote::parse_url(&remote.url)?;
+        let url = crate::server::parse_url(&remote.url)?;
         if !url.username().is_empty() || url.password().is_some() {
             let message = "the URL of a personal tool contains a shared credential: remove its user name and password";
             return Err(BridgeFileError::SignIn(message.to_owned()));

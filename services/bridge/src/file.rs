@@ -10,9 +10,9 @@ use std::path::Path;
 use contracts::ids::{SkillKey, SkillVersion};
 pub use outbound::{
     Tls,
-    oauth::OAuth,
     secret::{SecretFile, SecretVariable, Setting},
 };
+pub use outbound_auth::oauth::OAuth;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 

@@ -5,17 +5,20 @@
 //! * [`serving`]: the workers
 //! * [`mcp`]: tools of MCP servers; [`http`]: operations of HTTP APIs
 //! * [`proposal`]: generates a manifest and a bridge file from existing tools, for review and signing
-//! * [`remote`]: HTTP clients for the servers in a bridge file
+//! * [`remote`]: connections to the HTTP servers in a bridge file; `server`: their addresses and clients
+//! * [`credentials_error`]: why a credential is unavailable
 //! * [`accounts`]: each user's own account; [`sign_in`]: OAuth with a browser; [`store`]: the encrypted credentials
 //!
 //! By design, the bridge makes no decisions about a call. Policy has already evaluated it.
 
 pub mod accounts;
+pub mod credentials_error;
 pub mod file;
 pub mod http;
 pub mod mcp;
 pub mod proposal;
 pub mod remote;
+mod server;
 pub mod serving;
 pub mod sign_in;
 pub mod store;

@@ -2,6 +2,8 @@
 //!
 //! * `sessions`: separates the state of requesters; [`connection`]: a session's connection, reopened when it is lost
 //! * `exchange`: the messages of one call; `tasks` and `subscriptions`: work that outlasts a request
+//! * [`open_error`]: why a connection failed; `request`: builds requests
+//! * `task_marks`: the tools that require a task; `subscribers`: the subscribed resources of a connection
 //! * `turns`: which calls may run at the same time
 //! * `client`: responds to the server's requests; `routing`: finds the call that a message belongs to
 //! * `endpoint`: starts or connects to a server; `http_client`: handles credentials and lost sessions over HTTP
@@ -20,11 +22,15 @@ mod http_client;
 pub mod import;
 pub mod native;
 pub mod numbers;
+pub mod open_error;
 mod outcome;
+mod request;
 mod routing;
 mod sessions;
 mod size;
+mod subscribers;
 mod subscriptions;
+mod task_marks;
 mod tasks;
 mod turns;
 
@@ -45,9 +51,10 @@ use tokio::{
 use worker::{Call, Failure, Progress, Reply, Response, Unavailable};
 
 use self::{
-    connection::{ListedTool, McpConnection, OpenError},
+    connection::{ListedTool, McpConnection},
     endpoint::Endpoint,
     exchange::Exchange,
+    open_error::OpenError,
     routing::Listener,
     sessions::{Session, SessionPool},
     turns::SessionTurns,
@@ -226,7 +233,7 @@ impl Server {
             let (connection, tool) =
                 match prepared.map_err(|_| Failure::of(StepError::ToolUnreachable, message))? {
                     Ok(prepared) => prepared,
-                    Err(error) => return Ok(outcome::not_connected(error)),
+                    Err(error) => return Ok(open_error::not_connected(error)),
                 };
             if mcp_action.method.is_tool() && !is_signed(tool, mcp_action) {
                 return Err(tool_changed_failure(&mcp_action.tool, tool.is_some()));

@@ -2,13 +2,15 @@
 //! effects and risks, and signs the manifests.
 //!
 //! * `classification`: detects likely payments and deletions, and reads that can exfiltrate data
-//! * `amounts`: finds the money fields of a payment; `words`: splits the names that the heuristics inspect
+//! * `amounts`: finds the money fields of a payment
+//! * `words`: splits the names that the heuristics inspect; `vocabulary`: their common word lists
 //! * `targets`: finds the inputs that select what a call acts on; `purpose`: interprets a tool's verbs
 //! * `assumptions`: recognizes reads on servers without hints; `functions`: applies the heuristics to functions
 //! * `access`: maps credentials to a server's security schemes
 //! * `revision`, `merging`: preserve the reviewer's edits from the previous import
 //! * `renaming`, `earlier_versions`: keep action names and earlier skill versions across imports
 //! * `splitting`: splits a large import into several skills, called parts
+//! * `installable`: skips actions that cannot be installed; `warnings`: suspicious descriptions and pointers
 
 mod access;
 mod amounts;
@@ -16,6 +18,7 @@ mod assumptions;
 mod classification;
 mod earlier_versions;
 mod functions;
+mod installable;
 mod merging;
 pub(crate) mod named_currency;
 mod purpose;
@@ -23,13 +26,16 @@ mod renaming;
 mod revision;
 mod splitting;
 mod targets;
+mod vocabulary;
+mod warnings;
 mod words;
 
 use std::collections::BTreeMap;
 
 use contracts::{
+    bundle::DEVELOPMENT,
     canonical::{Digest, NotCanonical},
-    ids::{ActionName, InvalidId, SkillKey, SkillVersion},
+    ids::{ActionName, Fingerprint, InvalidId, SkillKey, SkillVersion},
     manifest::{
         ActionDefinition, ManifestArtifact, ManifestCompatibility, ManifestPublisher,
         ManifestSkill, Optional, SkillManifest, SkillMetadata,
@@ -43,11 +49,13 @@ pub use self::{
     access::{Access, ConfiguredServer, OAuthClient, Scheme},
     classification::{classify, may_handle_secrets, protect},
     functions::{complete_function, complete_functions},
+    installable::skip_uninstallable,
     merging::Change,
     renaming::keep_names,
     revision::{PreviousImport, Revision, RevisionError, Snapshot, revise},
     splitting::Size,
     targets::{propose_targets, update_targets},
+    warnings::warning_lines,
 };
 use crate::file::{BridgeFile, BridgedSkill, Tools};
 
@@ -64,6 +72,22 @@ pub struct SkillIdentity {
     pub version: SkillVersion,
     pub publisher: String,
     pub provenance: String,
+}
+
+impl SkillIdentity {
+    /// Returns the names of a development skill whose version is derived from its content.
+    pub fn development(key: &SkillKey, content: Digest) -> Self {
+        // The letter keeps the identifier from being numeric, which must not have a leading zero.
+        let Ok(version) = format!("1.0.0-p{}", Fingerprint::short(content)).parse() else {
+            unreachable!("a letter and hexadecimal digits are a valid pre-release identifier")
+        };
+        Self {
+            key: key.clone(),
+            version,
+            publisher: DEVELOPMENT.to_owned(),
+            provenance: DEVELOPMENT.to_owned(),
+        }
+    }
 }
 
 /// The actions that a server offers.

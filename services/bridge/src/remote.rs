@@ -1,35 +1,29 @@
 //! Connections to the HTTP servers in a bridge file.
 
 mod credentials;
-mod error;
 pub(crate) mod stored;
 
 use std::sync::Arc;
 
-use auth::watched::Watched;
-use outbound::{Options, SetupError};
+pub use outbound_auth::Secrets;
+
 use reqwest::{Client, Url};
 use worker::Failure;
 
 use self::{credentials::CredentialSource, stored::StoredCredential};
-use crate::file::{BridgeFileError, Remote};
-pub use outbound::Secrets;
+use crate::{
+    credentials_error::CredentialsError,
+    file::{BridgeFileError, Remote},
+    server::{Server, options},
+};
 
-pub(crate) use self::error::Cause;
-pub use self::{credentials::Credentials, error::CredentialsError};
+pub use self::credentials::Credentials;
 
 /// A server, its HTTP client and its credentials. Clones share the connection pool and the token cache.
 #[derive(Clone)]
 pub struct Connection {
     server: Arc<Server>,
     source: Arc<CredentialSource>,
-}
-
-/// A URL and a client for its origin. The client is rebuilt when a certificate file changes.
-struct Server {
-    url: Url,
-    options: Options,
-    client: Watched<Client>,
 }
 
 impl Connection {
@@ -95,46 +89,6 @@ impl Connection {
     pub fn secrets(&self) -> &Secrets {
         &self.source.secrets
     }
-}
-
-impl Server {
-    fn new(text: &str, options: &Options) -> Result<Self, BridgeFileError> {
-        let url = parse_url(text)?;
-        let description = "the bridge's certificates";
-        let client = match Watched::load(description, options.tls.paths(), || options.client(&url))
-        {
-            Ok(client) => client,
-            // Report only the origin, because the rest of the URL may contain a secret.
-            Err(SetupError::Private(_)) => {
-                return Err(BridgeFileError::Private(url.origin().ascii_serialization()));
-            }
-            Err(error) => return Err(error.into()),
-        };
-        Ok(Self {
-            url,
-            options: options.clone(),
-            client,
-        })
-    }
-
-    fn client(&self) -> Client {
-        let current = self.client.current(|_| self.options.client(&self.url));
-        Client::clone(&current)
-    }
-}
-
-pub(crate) fn options(remote: &Remote) -> Options {
-    Options {
-        allow_private: remote.private,
-        tls: remote.tls.clone(),
-        ..Options::default()
-    }
-}
-
-pub(crate) fn parse_url(text: &str) -> Result<Url, BridgeFileError> {
-    let url = Url::parse(text).ok();
-    let url = url.filter(|url| matches!(url.scheme(), "http" | "https") && url.has_host());
-    url.ok_or_else(|| BridgeFileError::Url(text.to_owned()))
 }
 
 /// Returns the cause of a failed request, without its URL.

@@ -2,7 +2,7 @@
 //!
 //! * `discovery`: finds the authorization server, and registers a client
 //! * `attempt`: the sign-in link, and the redirect that completes it
-//! * `grant`: obtains, refreshes, exchanges and revokes tokens; `identity`: whose they are
+//! * `grant`: obtains, refreshes, exchanges and revokes tokens; `token_endpoint`: their source; `identity`: whose they are
 //! * `http`: sends these requests, with the guard against private addresses; `token_response`: interprets the responses
 //! * [`shared`]: the CLI's sign-in, whose grant all users share
 
@@ -12,6 +12,7 @@ pub(crate) mod grant;
 mod http;
 mod identity;
 pub mod shared;
+mod token_endpoint;
 mod token_response;
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
@@ -43,9 +44,9 @@ pub(crate) struct Authorizer {
 impl Authorizer {
     /// Validates the settings, without sending a request.
     pub fn new(remote: &Remote) -> Result<Self, BridgeFileError> {
-        let url = crate::remote::parse_url(&remote.url)?;
+        let url = crate::server::parse_url(&remote.url)?;
         let origin = url.origin().ascii_serialization();
-        let server = crate::remote::parse_url(&format!("{origin}{}", url.path()))?;
+        let server = crate::server::parse_url(&format!("{origin}{}", url.path()))?;
         let settings = remote.sign_in.clone().unwrap_or_default();
         settings.validate()?;
         remote.personal.validate(false, Some(&settings))?;

@@ -196,7 +196,7 @@ impl Channel {
 
     /// Meta's errors quote a malformed token.
     fn without_tokens(&self, reason: &str) -> String {
-        let secrets = outbound::Secrets::default();
+        let secrets = outbound_auth::Secrets::default();
         for token in [&self.settings.token, &self.settings.app_token] {
             secrets.register(token);
         }

@@ -4,7 +4,8 @@ use std::time::Duration;
 
 use anyhow::Context as _;
 use contracts::{canonical::parsing::Reader, truncate};
-use outbound::{Options, Secrets};
+use outbound::Options;
+use outbound_auth::Secrets;
 use reqwest::{Client, Url, header::CONTENT_TYPE};
 
 use crate::{

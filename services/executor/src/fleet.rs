@@ -12,7 +12,7 @@ use contracts::{
     subject::{AggregateId, AggregateKind},
 };
 use host::{
-    engine, invariant,
+    engine, invariant, observe,
     process::Host,
     processing_error::{self, ProcessingError, poison_on_panic},
     wake::Wake,
@@ -84,7 +84,8 @@ pub async fn run(host: Arc<Host>, specs: [ConsumerSpec; 5]) -> Result<(), Unavai
     let mut tasks = JoinSet::new();
     for (purpose, deliveries) in engine::consume_all(&host, specs).await? {
         let consumption = &host.metrics.consumption;
-        let consumer_metrics = consumption.consumer(purpose, deliveries.outstanding_counter());
+        let consumer_metrics =
+            consumption.consumer(purpose.as_str(), deliveries.outstanding_counter());
         let fleet = Arc::clone(&fleet);
         tasks.spawn(consume(fleet, deliveries, consumer_metrics, purpose));
     }
@@ -174,7 +175,7 @@ async fn consume(
             () = shutdown.cancelled() => break,
             delivery = next => delivery,
         };
-        consumer_metrics.record_delivery(&delivery);
+        observe::record_delivery(&consumer_metrics, &delivery);
         fleet.receive(delivery, purpose);
     }
     // The drivers stop on the same signal, but some must finish an effect first. The remaining deliveries are
@@ -236,7 +237,7 @@ impl Fleet {
     fn wake_affected(self: &Arc<Self>, delivery: Delivery, wake: Wake) {
         let fleet = Arc::clone(self);
         let host = Arc::clone(&self.host);
-        let span = logging::message_span(&delivery.message);
+        let span = observe::message_span(&delivery.message);
         let waking = async move {
             let workspace = wake.aggregate.workspace();
             let outcome = poison_on_panic(async {
@@ -262,7 +263,7 @@ impl Fleet {
     /// consumer is not blocked.
     fn settle(&self, delivery: Delivery, outcome: Result<(), ProcessingError>) {
         let host = Arc::clone(&self.host);
-        let span = logging::message_span(&delivery.message);
+        let span = observe::message_span(&delivery.message);
         let settled =
             async move { processing_error::settle_delivery(&host, &delivery, outcome).await };
         tokio::spawn(settled.instrument(span));

@@ -24,6 +24,7 @@ use edge::http::{
     admission::{Caller, Preauthenticated},
     body,
 };
+use host::observe;
 use journal::{
     delivery::{ACK_WAIT, Delivery, Message, OutstandingCounter, Purpose},
     format_error_chain,
@@ -77,7 +78,7 @@ pub(crate) async fn run(
     let consumption = &intake.host.metrics.consumption;
     let shared = Arc::new(Shared {
         options,
-        metrics: consumption.consumer(Purpose::Inbox, unacknowledged),
+        metrics: consumption.consumer(Purpose::Inbox.as_str(), unacknowledged),
         held,
         permits: Semaphore::new(CONCURRENCY_MAX),
         intake,
@@ -220,7 +221,7 @@ impl Shared {
                 Some(_) = workers.join_next() => {}
                 delivery = deliveries.next(), if has_room => {
                     let delivery = self.held.with_total_pending(workspace, delivery);
-                    self.metrics.record_delivery(&delivery);
+                    observe::record_delivery(&self.metrics, &delivery);
                     let shared = Arc::clone(self);
                     let inbox = Arc::clone(&inbox);
                     workers.spawn(async move { shared.process(&inbox, &delivery).await });

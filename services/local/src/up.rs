@@ -64,13 +64,16 @@ use client::{
 };
 use contracts::{event::Service, hold::HoldScope, ids::WorkspaceId, registry::Role};
 use domain::catalogue::Catalogue;
-use edge::{http::tls::Tls, session::codes::Codes};
+use edge::{
+    http::{mcp::address::Address, tls::Tls},
+    session::codes::Codes,
+};
 use journal::{
     jetstream::{ConnectOptions, InstallOptions},
     layout::StreamCount,
     permissions::{OPERATOR, caller_name},
 };
-use mcp::{authorization::address::Address, http::McpEndpoint};
+use mcp::http::McpEndpoint;
 use ops::{
     install::{Switch, describe_changes},
     keys,
@@ -311,7 +314,9 @@ async fn start_services(
     let upstreams = addresses.upstreams;
     let connections = Endpoint::new(&upstreams, &settings.workspace, directory, args);
     let socket = (listener, encryption);
-    let address = Address::new(&url, args.console_url.as_deref())?.with_configured_origins()?;
+    let address = Address::new(&url, args.console_url.as_deref())
+        .and_then(Address::with_configured_origins)
+        .map_err(|error| Failure::Usage(error.to_string()))?;
     let oauth = oauth::Server::open(directory, upstreams.token_client()?, address)?;
     let channels = channels::Endpoint::default();
     let routes = channel_route::to(&channels).merge(connections.clone().routes());

@@ -1,19 +1,15 @@
 //! The endpoint as an OAuth resource server: it tells clients where to sign in (RFC 9728), and turns a request's token
 //! into an API client. The API decides what the token allows.
-//!
-//! * [`address`]: the URLs at which clients reach the endpoint
 
-pub mod address;
+use std::sync::Arc;
 
-use std::{sync::Arc, time::Duration};
-
-use auth::{identity::mcp::AuthorizationServers, principals::bearer};
+use auth::principals::bearer;
 use axum::{
     Json, Router,
     extract::{Request, State},
     http::{
-        HeaderMap, HeaderName, HeaderValue, Method, StatusCode, Uri,
-        header::{CACHE_CONTROL, RETRY_AFTER, WWW_AUTHENTICATE},
+        HeaderMap, HeaderValue, StatusCode, Uri,
+        header::{CACHE_CONTROL, WWW_AUTHENTICATE},
     },
     middleware::{self, Next},
     response::{IntoResponse as _, Response},
@@ -21,35 +17,15 @@ use axum::{
 };
 use client::{api::TokenClient, failure::Failure};
 use contracts::canonical::Digest;
+use edge::http::mcp::{
+    Issuer,
+    address::{Address, PATH},
+    cors, public_cors,
+};
 use serde::Serialize;
-use tower_http::cors::{AllowHeaders, AllowOrigin, CorsLayer};
-
-use self::address::{Address, PATH};
+use tower_http::cors::AllowOrigin;
 
 const METADATA_PATH: &str = "/.well-known/oauth-protected-resource";
-
-/// How long browsers cache a preflight response.
-const PREFLIGHT_MAX_AGE: Duration = Duration::from_hours(1);
-
-/// The source of the endpoint's tokens.
-pub trait Issuer: Send + Sync {
-    /// Returns where the sender of a request with these headers can sign in.
-    fn servers(&self, headers: &HeaderMap) -> AuthorizationServers;
-
-    /// Returns the API credential for a token that was sent to `path`, or the reason for rejecting the token.
-    fn api_token(&self, token: &str, path: &str) -> Result<String, &'static str>;
-}
-
-/// External providers, whose tokens the API verifies.
-impl Issuer for AuthorizationServers {
-    fn servers(&self, _: &HeaderMap) -> AuthorizationServers {
-        self.clone()
-    }
-
-    fn api_token(&self, token: &str, _: &str) -> Result<String, &'static str> {
-        Ok(token.to_owned())
-    }
-}
 
 #[derive(Clone)]
 pub struct Authorization {
@@ -144,26 +120,6 @@ pub fn rejection(failure: &Failure) -> Response {
     }
     let message = format!("cannot query the control plane: {failure}");
     (StatusCode::SERVICE_UNAVAILABLE, message).into_response()
-}
-
-/// Returns a layer that lets every origin call routes that use no cookies, such as metadata.
-pub fn public_cors() -> CorsLayer {
-    cors(AllowOrigin::any())
-}
-
-fn cors(origins: AllowOrigin) -> CorsLayer {
-    CorsLayer::new()
-        .allow_origin(origins)
-        .allow_methods([Method::GET, Method::POST, Method::DELETE])
-        // The names of `Mcp-Param-*` headers depend on the tool.
-        .allow_headers(AllowHeaders::mirror_request())
-        .expose_headers([
-            WWW_AUTHENTICATE,
-            RETRY_AFTER,
-            HeaderName::from_static("mcp-session-id"),
-            HeaderName::from_static("mcp-protocol-version"),
-        ])
-        .max_age(PREFLIGHT_MAX_AGE)
 }
 
 fn unauthorized(cause: &str, has_token: bool) -> Response {

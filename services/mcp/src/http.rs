@@ -18,6 +18,7 @@ use axum::{
 use client::{api::Api, failure::Failure, secrets::random_secret};
 use edge::{
     http::{
+        mcp::address::PATH,
         server::{self, ConnectionLimits},
         tls::Tls,
     },
@@ -38,7 +39,7 @@ use tokio_util::sync::CancellationToken;
 use self::stream::Streams;
 use crate::{
     abilities,
-    authorization::{self, Authorization, Bearer, address::PATH},
+    authorization::{self, Authorization, Bearer},
     call::{WAIT_S_DEFAULT, WAIT_S_MAX},
     elicitation::http as questions,
     handler::{AgentServer, HttpCaller, Transport},

@@ -15,7 +15,8 @@ pub mod webhook;
 use std::{error::Error, time::Duration};
 
 use contracts::time::Timestamp;
-use outbound::{address::PrivateAddressError, oauth::TokenError};
+use outbound::address::PrivateAddressError;
+use outbound_auth::oauth::TokenError;
 use reqwest::{RequestBuilder, Response, StatusCode, header::HeaderMap};
 
 use self::{mail::PendingRecipients, slack_app::PostedMessage};

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use bridge::proposal::warning_lines;
 use client::failure::Failure;
 use contracts::{
     bundle::{Bundle, BundleFinding},
@@ -29,10 +30,7 @@ use crate::{
     people::People,
     record::{Record, RecordedTool},
     source::{Problem, alternatives},
-    tools::{
-        review::{self, Protection},
-        skills::Skills,
-    },
+    tools::{review::Protection, skills::Skills},
     workspace::{Location, Workspace},
 };
 
@@ -169,10 +167,7 @@ fn tool_warnings(
     let listed: Vec<_> = actions.map(|it| it.listed.clone()).collect();
     let manifests = tools.values().flat_map(|it| &it.manifests);
     let in_bundle = offline::references::unmatched_marks(&project.cedar, &listed);
-    manifests
-        .flat_map(review::warning_lines)
-        .chain(in_bundle)
-        .collect()
+    manifests.flat_map(warning_lines).chain(in_bundle).collect()
 }
 
 fn collect<T>(results: impl Iterator<Item = Result<T, Problem>>) -> Result<Vec<T>, Vec<Problem>> {

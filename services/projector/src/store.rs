@@ -3,7 +3,7 @@
 
 use std::{convert::Infallible, time::Duration};
 
-use host::process::Host;
+use host::{observe, process::Host};
 use journal::format_error_chain;
 use journal::jetstream::Archiver;
 use tokio::time::Instant;
@@ -35,7 +35,8 @@ pub async fn watch(host: &Host, archiver: &Archiver) -> Infallible {
                     denied_at = servers.is_empty().then(Instant::now);
                     let mut limited = servers.values().filter(|server| server.bytes_max > 0);
                     is_half_full |= limited.any(|server| server.bytes > server.bytes_max / 2);
-                    metrics.set_servers(servers);
+                    let usage = |(name, server)| (name, observe::server_usage(&server));
+                    metrics.set_servers(servers.into_iter().map(usage).collect());
                 }
                 Err(error) => {
                     let reason = format_error_chain(&error);

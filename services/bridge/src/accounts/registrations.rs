@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 
 use super::Accounts;
 use crate::{
-    remote::CredentialsError,
+    credentials_error::CredentialsError,
     sign_in::{
         Authorizer,
         discovery::{Client, Provider},

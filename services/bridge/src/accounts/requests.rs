@@ -9,10 +9,8 @@ use serde::{Deserialize, Serialize};
 
 use super::{Accounts, Server};
 use crate::{
-    remote::{
-        Cause, CredentialsError,
-        stored::{Credential, Record},
-    },
+    credentials_error::{Cause, CredentialsError},
+    remote::stored::{Credential, Record},
     sign_in::{
         Authorizer, ServerKind,
         attempt::{Attempt, Callback},
@@ -87,7 +85,7 @@ impl Accounts {
         let Some((authorizer, kind)) = self.authorizer() else {
             return Ok(BridgeReply::KeyRequired);
         };
-        crate::remote::parse_url(redirect_uri).map_err(|it| Cause::Permanent.error(it))?;
+        crate::server::parse_url(redirect_uri).map_err(|it| Cause::Permanent.error(it))?;
         let provider = authorizer.discover(kind).await?;
         let section = self.store.section(self.skill.as_str(), Some(user));
         let unfinished = read_pending(&section)?

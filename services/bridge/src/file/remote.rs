@@ -2,7 +2,8 @@
 
 use std::{collections::BTreeMap, path::Path};
 
-use outbound::{Tls, oauth::OAuth, secret::Setting};
+use outbound::{Tls, secret::Setting};
+use outbound_auth::oauth::OAuth;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 

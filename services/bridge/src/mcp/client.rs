@@ -16,7 +16,7 @@ use tokio::sync::oneshot;
 
 use super::{
     routing::{CallMessage, Listener, question_kind},
-    subscriptions::Subscriptions,
+    subscribers::Subscriptions,
 };
 use crate::file::McpClient;
 

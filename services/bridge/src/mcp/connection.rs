@@ -13,7 +13,7 @@ use contracts::step_error::StepError;
 use rmcp::{
     ClientLifecycleMode, ClientServiceExt as _, Peer, RoleClient, ServiceError,
     model::{ProtocolVersion, Tool},
-    service::{ClientCacheConfig, ClientInitializeError, RunningService},
+    service::{ClientCacheConfig, RunningService},
     transport::{
         StreamableHttpClientTransport, Transport,
         streamable_http_client::StreamableHttpClientTransportConfig,
@@ -30,13 +30,13 @@ use super::{
     client::Client,
     digest::ToolDigests,
     endpoint::{self, Endpoint, Environment, Kind},
-    exchange::request,
-    http_client::{self, HttpClient, sse::SseTransport},
-    outcome,
+    http_client::{HttpClient, sse::SseTransport},
+    open_error::OpenError,
+    request::request,
     routing::Routed,
     size::MESSAGE_BYTES_MAX,
-    subscriptions::Subscriptions,
-    tasks,
+    subscribers::Subscriptions,
+    task_marks,
 };
 use crate::{file::McpClient, remote::Connection};
 
@@ -50,56 +50,6 @@ const TOOL_LIST_TTL: Duration = Duration::from_secs(10);
 const OPTIONAL_TIMEOUT: Duration = Duration::from_secs(2);
 
 type Service = RunningService<RoleClient, Client>;
-
-/// An error that prevents connecting to a server.
-#[derive(Debug, thiserror::Error)]
-pub enum OpenError {
-    #[error("cannot start `{program}`: {source}")]
-    Start {
-        program: String,
-        source: std::io::Error,
-    },
-    #[error("{}", .0.message)]
-    Credentials(Failure),
-    #[error("the MCP handshake failed: {0}")]
-    Handshake(String),
-    #[error("the MCP handshake failed: {cause}. The server's last output was:{output}")]
-    Exited { cause: String, output: String },
-    #[error("its rate limit was exceeded: retry after {} s", .0.as_secs())]
-    RateLimited(Duration),
-    #[error("failed to list its {0}: {1}")]
-    List(&'static str, String),
-    #[error("startup timed out after {} s: increase the start timeout if the server needs more time", .0.as_secs_f64())]
-    Timeout(Duration),
-}
-
-impl OpenError {
-    pub(super) fn of_list(kind: &'static str, error: &ServiceError, endpoint: &Endpoint) -> Self {
-        http_client::cause(error)
-            .and_then(|it| Self::of_rejection(it, endpoint))
-            .unwrap_or_else(|| Self::List(kind, endpoint.redact(&error.to_string())))
-    }
-
-    fn of_rejection(error: &http_client::Error, endpoint: &Endpoint) -> Option<Self> {
-        outcome::credentials_failure(error, endpoint)
-            .map(Self::Credentials)
-            .or_else(|| http_client::retry_after(error).map(Self::RateLimited))
-    }
-
-    fn of_handshake(error: &ClientInitializeError, endpoint: &Endpoint) -> Self {
-        let ClientInitializeError::TransportError { error: sent, .. } = error else {
-            return Self::Handshake(endpoint.redact(&error.to_string()));
-        };
-        let cause = sent.error.downcast_ref::<http_client::Error>();
-        match (cause.and_then(|it| Self::of_rejection(it, endpoint)), cause) {
-            (Some(rejection), _) => rejection,
-            (None, Some(http_client::Error::Client(cause))) => {
-                Self::Handshake(endpoint.redact(&crate::remote::reason(cause)))
-            }
-            (None, _) => Self::Handshake(endpoint.redact(&sent.error.to_string())),
-        }
-    }
-}
 
 /// A connection that the calls of one session share.
 #[derive(Clone)]
@@ -234,7 +184,7 @@ impl ToolListCache {
     fn of(tools: Vec<Tool>) -> Self {
         let tools = tools.into_iter().filter_map(|mut tool| {
             let listed = ListedTool {
-                requires_task: tasks::take_mark(&mut tool),
+                requires_task: task_marks::take_mark(&mut tool),
                 digests: ToolDigests::of(&tool)?,
                 has_output_schema: tool.output_schema.is_some(),
             };

@@ -9,8 +9,8 @@ use contracts::{
 use rmcp::{
     ServiceError,
     model::{
-        ClientRequest, CustomRequest, GetExtensions as _, InputRequest, InputRequests,
-        ListResourcesResult, MetaObject, RequestMetaObject, ServerResult, TASKS_EXTENSION_ID,
+        ClientRequest, GetExtensions as _, InputRequest, InputRequests, ListResourcesResult,
+        MetaObject, RequestMetaObject, ServerResult, TASKS_EXTENSION_ID,
     },
     service::PeerRequestOptions,
 };
@@ -25,6 +25,7 @@ use super::{
     client,
     connection::McpConnection,
     endpoint::Endpoint,
+    request::request,
     routing::{CallMessage, Listener, question_kind},
     turns::Turn,
 };
@@ -292,15 +293,4 @@ impl Exchange<'_, '_> {
         }
         RequestMetaObject(meta)
     }
-}
-
-/// Builds a request with its own type if `rmcp` has one, because the HTTP transport derives headers from it.
-pub fn request(method: &str, params: &Value) -> ClientRequest {
-    serde_json::from_value(json!({ "method": method, "params": params }))
-        .unwrap_or_else(|_| untyped_request(method, params.clone()))
-}
-
-/// Builds a request that keeps all of its parameters.
-pub fn untyped_request(method: &str, params: Value) -> ClientRequest {
-    ClientRequest::CustomRequest(CustomRequest::new(method, Some(params)))
 }

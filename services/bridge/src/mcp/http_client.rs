@@ -41,7 +41,10 @@ use super::{
     routing::{CallMessage, Listener, log_message},
     size::MESSAGE_BYTES_MAX,
 };
-use crate::remote::{Connection, Credentials, CredentialsError};
+use crate::{
+    credentials_error::CredentialsError,
+    remote::{Connection, Credentials},
+};
 
 const PING_TIMEOUT: Duration = Duration::from_secs(5);
 

@@ -15,9 +15,10 @@ use serde::Serialize;
 use serde_json::{Map, Value, json};
 
 use super::{
-    connection::{McpConnection, OpenError, list_tools},
+    connection::{McpConnection, list_tools},
     digest::ToolDigests,
     endpoint::Endpoint,
+    open_error::OpenError,
 };
 use crate::{
     file::{BridgeFileError, McpAction, McpClient, McpMethod, McpServer, McpTools, Tools},
@@ -95,7 +96,7 @@ pub async fn discover_as(
         skipped: Vec::new(),
     };
     for mut tool in listing.tools {
-        super::tasks::take_mark(&mut tool);
+        super::task_marks::take_mark(&mut tool);
         actions.add_tool(&tool);
     }
     listing

@@ -56,7 +56,7 @@ pub(super) fn read(message: Vec<u8>) -> Vec<u8> {
         Cow::Owned(repaired) => repaired,
         Cow::Borrowed(_) => message,
     };
-    super::tasks::mark_tools(&message).unwrap_or_else(|| tag(message))
+    super::task_marks::mark_tools(&message).unwrap_or_else(|| tag(message))
 }
 
 /// Replaces each escaped unpaired UTF-16 surrogate with U+FFFD. JavaScript produces one when it truncates a string

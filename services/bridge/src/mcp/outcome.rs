@@ -12,7 +12,6 @@ use serde_json::{Map, Value, json};
 use worker::{Failure, Reply, Response, Unavailable};
 
 use super::{
-    connection::OpenError,
     endpoint::{Endpoint, Kind},
     http_client::{self, Error as HttpError},
     native,
@@ -64,25 +63,6 @@ pub fn classify_result(
     }
 }
 
-/// Returns the response to a call that was not sent because the server is not ready.
-pub fn not_connected(error: OpenError) -> Response {
-    let cause = match error {
-        OpenError::Credentials(failure) => return Reply::Error(failure).into(),
-        OpenError::RateLimited(pause) => return rate_limited(pause),
-        // The server's output is for operators, who find it in the bridge's log.
-        OpenError::Exited { cause, .. } => OpenError::Handshake(cause),
-        OpenError::Start { .. }
-        | OpenError::Handshake(_)
-        | OpenError::List(..)
-        | OpenError::Timeout(_) => error,
-    };
-    Reply::Error(Failure::of(
-        StepError::ToolUnreachable,
-        format!("cannot reach the MCP server: {cause}"),
-    ))
-    .into()
-}
-
 /// Corrects the response to a call whose task has started. A rejected request then does not prove that nothing happened.
 pub fn after_task(mut response: Response) -> Response {
     if let Reply::Error(failure) = &mut response.reply
@@ -97,7 +77,7 @@ pub fn after_task(mut response: Response) -> Response {
     response
 }
 
-fn rate_limited(pause: Duration) -> Response {
+pub fn rate_limited(pause: Duration) -> Response {
     let message = format!(
         "the MCP server's rate limit was exceeded: retry after {} s",
         pause.as_secs()

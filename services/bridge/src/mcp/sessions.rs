@@ -19,8 +19,9 @@ use tokio::{
 use worker::Failure;
 
 use super::{
-    connection::{McpConnection, OpenError},
+    connection::McpConnection,
     endpoint::{Endpoint, Kind},
+    open_error::OpenError,
     turns::SessionTurns,
 };
 use crate::{accounts::Account, file::Sessions};

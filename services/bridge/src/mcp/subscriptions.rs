@@ -1,10 +1,6 @@
 //! Subscriptions to resources. Each one reports updates to the execution that created it, until its lease ends.
 
-use std::{
-    collections::HashMap,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
-    time::Duration,
-};
+use std::{sync::Arc, time::Duration};
 
 use contracts::progress::SUBSCRIPTION_LEASE;
 use rmcp::{
@@ -12,56 +8,18 @@ use rmcp::{
     model::{ServerResult, SubscriptionFilter},
 };
 use serde_json::json;
-use tokio::{
-    sync::{Semaphore, watch},
-    time::timeout,
+use tokio::time::timeout;
+
+use super::{
+    exchange::{Exchange, ServerResponse},
+    request::request,
+    subscribers::SUBSCRIPTIONS_MAX,
 };
-
-use super::exchange::{Exchange, ServerResponse, request};
-
-/// The maximum number of unexpired subscriptions in one session.
-const SUBSCRIPTIONS_MAX: usize = 256;
 
 const UNSUBSCRIBE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Reports the updates of one subscription, and then ends it.
 type Reporting = futures::future::BoxFuture<'static, ()>;
-
-/// The subscriptions of one connection.
-pub struct Subscriptions {
-    capacity: Arc<Semaphore>,
-    resources: Arc<Resources>,
-}
-
-/// The subscribed resources by URI. Before protocol 2026-07-28, a session has at most one subscription to each.
-#[derive(Default)]
-struct Resources(Mutex<HashMap<String, watch::Sender<()>>>);
-
-impl Default for Subscriptions {
-    fn default() -> Self {
-        Self {
-            capacity: Arc::new(Semaphore::new(SUBSCRIPTIONS_MAX)),
-            resources: Arc::default(),
-        }
-    }
-}
-
-impl Subscriptions {
-    pub fn notify(&self, uri: &str) {
-        if let Some(resource) = self.resources.lock().get(uri) {
-            resource.send_replace(());
-        }
-    }
-}
-
-impl Resources {
-    /// Returns the resources that still have a subscriber.
-    fn lock(&self) -> MutexGuard<'_, HashMap<String, watch::Sender<()>>> {
-        let mut resources = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        resources.retain(|_, it| !it.is_closed());
-        resources
-    }
-}
 
 impl Exchange<'_, '_> {
     pub async fn subscribe(&self, uri: &str) -> ServerResponse {

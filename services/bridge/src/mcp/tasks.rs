@@ -7,18 +7,16 @@ use std::{collections::BTreeSet, sync::atomic::Ordering, time::Duration};
 
 use rmcp::{
     ServiceError,
-    model::{ServerResult, TaskPayload, Tool},
+    model::{ServerResult, TaskPayload},
 };
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 
 use super::{
-    exchange::{Exchange, ServerResponse, request, untyped_request},
+    exchange::{Exchange, ServerResponse},
     http_client,
+    request::{request, untyped_request},
 };
-
-/// The `_meta` field that replaces a tool's `execution.taskSupport`, which `rmcp` discards.
-const REQUIRES_TASK: &str = "control-plane/requiresTask";
 
 const POLL_MS_DEFAULT: u64 = 1000;
 const POLL_MS_MIN: u64 = 100;
@@ -128,42 +126,4 @@ async fn repeat_after_http_errors<F: Future<Output = ServerResponse>>(
         let pause = http_client::retry_after(cause).unwrap_or_default();
         sleep(pause.max(Duration::from_millis(POLL_MS_DEFAULT))).await;
     }
-}
-
-/// Marks the tools that require a task, before `rmcp` reads their list. Returns `None` if the message has no such tool.
-pub fn mark_tools(message: &[u8]) -> Option<Vec<u8>> {
-    let text = str::from_utf8(message)
-        .ok()
-        .filter(|it| it.contains("\"taskSupport\""))?;
-    let mut message: Value = serde_json::from_str(text).ok()?;
-    let mut has_marked = false;
-    for tool in message.pointer_mut("/result/tools")?.as_array_mut()? {
-        if tool
-            .pointer("/execution/taskSupport")
-            .is_some_and(|it| it == "required")
-        {
-            let mut meta = tool
-                .get("_meta")
-                .and_then(Value::as_object)
-                .cloned()
-                .unwrap_or_default();
-            meta.insert(REQUIRES_TASK.to_owned(), true.into());
-            tool.as_object_mut()?
-                .insert("_meta".to_owned(), meta.into());
-            has_marked = true;
-        }
-    }
-    has_marked.then(|| format!("{message}\n").into_bytes())
-}
-
-/// Removes the mark of [`mark_tools`], and returns whether the tool had it.
-pub fn take_mark(tool: &mut Tool) -> bool {
-    let mark = tool
-        .meta
-        .as_mut()
-        .and_then(|it| it.0.shift_remove(REQUIRES_TASK));
-    if mark.is_some() {
-        tool.meta.take_if(|it| it.0.is_empty());
-    }
-    mark.is_some()
 }

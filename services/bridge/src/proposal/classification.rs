@@ -2,13 +2,13 @@
 //! and whether a read can send data to an external party. A reviewer confirms the results before signing.
 
 use contracts::manifest::{ActionDefinition, DeclaredRisk, Effect, OPEN_WORLD};
-use serde_json::Value;
 use skills::shape::Shape;
 
 use super::{
     amounts,
     purpose::Purpose,
     targets::propose_targets,
+    vocabulary::{DELETING_VERBS, SECRET_FIELDS, is_locator},
     words::{has_any, is_listed, summary, words},
 };
 
@@ -37,17 +37,10 @@ const PRICING_WORDS: &str =
 /// Words for operations that only read or annotate a payment.
 const BOOKKEEPING_WORDS: &str = "get list search find update cancel delete";
 
-pub const DELETING_VERBS: &str = "delete destroy purge erase wipe truncate redact";
 const BULK_WORDS: &str = "bulk batch all many multiple";
 
 /// Words for operations that are about a deletion without performing it.
 const NOT_DELETING_WORDS: &str = "get list search find check preview cancel undo restore";
-
-pub const LOCATOR_WORDS: &str = "url uri href link endpoint host hostname domain website webhook";
-
-/// Words that mark a field as a secret when they end its name. `token` is excluded, because most tokens are for
-/// pagination.
-pub const SECRET_FIELDS: &str = "secret password passphrase credential";
 
 /// Returns whether the names of an action or its fields suggest a secret among its inputs or in its result.
 pub fn may_handle_secrets(name: &str, action: &ActionDefinition) -> bool {
@@ -158,12 +151,4 @@ fn deletes(name: &[String], summary: &[String]) -> bool {
     let verb = summary.iter().find(|word| !is_adverb(word));
     (is_deletion(name, name) && !has_any(name, NOT_DELETING_WORDS))
         || verb.is_some_and(|verb| is_deletion(std::slice::from_ref(verb), summary))
-}
-
-pub fn is_locator(name: &str, field: &Shape<'_>) -> bool {
-    let mut formats = field.keyword("format").filter_map(Value::as_str);
-    let kinds = field.types();
-    let may_be_text = kinds.is_empty() || kinds.iter().any(|it| matches!(*it, "string" | "array"));
-    formats.any(|it| it.starts_with("ur") || it.starts_with("iri") || it == "hostname")
-        || (may_be_text && has_any(words(name).pop().as_slice(), LOCATOR_WORDS))
 }

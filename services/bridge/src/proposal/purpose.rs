@@ -6,7 +6,7 @@ use contracts::{
 };
 
 use super::{
-    classification::DELETING_VERBS,
+    vocabulary::DELETING_VERBS,
     words::{has_any, is_listed, summary, words},
 };
 

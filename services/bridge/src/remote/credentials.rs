@@ -1,15 +1,18 @@
 //! The credentials of a request, from files, variables, OAuth servers and the credential store.
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
-use outbound::{Options, Secrets, oauth::TokenProvider, secret::Setting};
+use outbound::{Options, secret::Setting};
+use outbound_auth::{Secrets, oauth::TokenProvider};
 use reqwest::{
     Request, Url,
     header::{AUTHORIZATION, COOKIE, HeaderMap, HeaderName, HeaderValue},
 };
 
-use super::{Cause, CredentialsError, Server, stored::StoredCredential};
+use super::stored::StoredCredential;
 use crate::{
+    credentials_error::{Cause, CredentialsError},
     file::{Auth, Basic, BridgeFileError, Personal, Remote},
+    server::Server,
     sign_in::shared::SharedSignIn,
     store::Store,
 };

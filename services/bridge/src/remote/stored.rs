@@ -3,11 +3,11 @@
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use contracts::canonical::Digest;
-use outbound::Secrets;
+use outbound_auth::Secrets;
 use serde::{Deserialize, Serialize};
 
-use super::{Cause, CredentialsError};
 use crate::{
+    credentials_error::{Cause, CredentialsError},
     sign_in::{
         Authorizer,
         grant::{Grant, Token},

@@ -12,11 +12,11 @@ use serde::{Deserialize, Serialize};
 use super::{
     Authorizer, LINK_LIFETIME,
     discovery::{Client, OFFLINE_ACCESS, Provider},
-    grant::{Grant, TokenEndpoint},
     http::quote,
     now_ms,
+    token_endpoint::TokenEndpoint,
 };
-use crate::remote::{Cause, CredentialsError};
+use crate::credentials_error::{Cause, CredentialsError};
 
 /// Everything that is needed to complete a sign-in, in any process.
 #[derive(Serialize, Deserialize)]
@@ -58,7 +58,7 @@ impl Attempt {
         state == Some(self.state) && now_ms() < self.expires_at_ms
     }
 
-    fn code<'a>(&self, callback: &'a Callback) -> Result<&'a str, CredentialsError> {
+    pub(super) fn code<'a>(&self, callback: &'a Callback) -> Result<&'a str, CredentialsError> {
         let is_from_issuer = match (callback.get("iss"), &self.issuer) {
             (Some(stated), Some(expected)) => stated == expected,
             (Some(_), None) => true,
@@ -137,20 +137,5 @@ impl Authorizer {
                 .map(str::to_owned),
         };
         Ok((link.into(), attempt))
-    }
-
-    /// Completes the attempt that [matches](Attempt::matches) the callback.
-    pub async fn finish(
-        &self,
-        attempt: Attempt,
-        callback: &Callback,
-    ) -> Result<Grant, CredentialsError> {
-        let code = attempt.code(callback)?;
-        let mut grant = Box::pin(self.redeem(attempt, code)).await?;
-        if let Some(exchange) = &self.exchange {
-            // Report a forbidden exchange while the user is present.
-            grant.exchanged = Some(self.exchange_token(&grant, exchange).await?);
-        }
-        Ok(grant)
     }
 }

@@ -20,7 +20,7 @@ use super::{
     Authorizer, ServerKind,
     http::{quote, request, with_body},
 };
-use crate::remote::{Cause, CredentialsError};
+use crate::credentials_error::{Cause, CredentialsError};
 
 /// The name that users see on the consent page.
 const CLIENT_NAME: &str = "Control plane";

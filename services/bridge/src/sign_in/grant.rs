@@ -10,7 +10,7 @@ use oauth2::{
     basic::{BasicErrorResponse, BasicRevocationErrorResponse, BasicTokenIntrospectionResponse},
     url::form_urlencoded,
 };
-use outbound::{Secrets, oauth::renewal_delay};
+use outbound_auth::{Secrets, oauth::renewal_delay};
 use reqwest::header::{AUTHORIZATION, CONTENT_TYPE};
 use rmcp::transport::auth::OAuthTokenResponse;
 use serde::{Deserialize, Serialize};
@@ -18,16 +18,16 @@ use serde_json::Value;
 
 use super::{
     Authorizer,
-    attempt::Attempt,
-    discovery::{Client, Provider},
+    attempt::{Attempt, Callback},
     http::{request, with_body},
     identity::Identity,
     now_ms,
+    token_endpoint::TokenEndpoint,
     token_response::TokenTransport,
 };
 use crate::{
+    credentials_error::{Cause, CredentialsError},
     file::Exchange,
-    remote::{Cause, CredentialsError},
 };
 
 const TOKEN_EXCHANGE: &str = "urn:ietf:params:oauth:grant-type:token-exchange";
@@ -61,18 +61,6 @@ pub struct Grant {
     pub identity: Option<Identity>,
 }
 
-/// It is stored with the grant, so that a server cannot redirect a refresh token by changing its metadata.
-#[derive(Clone, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
-pub struct TokenEndpoint {
-    url: String,
-    revocation_url: Option<String>,
-    resource: Option<String>,
-    pub client: Client,
-    /// Whether the client's secret is sent in the body, and not with HTTP Basic.
-    has_secret_in_body: bool,
-}
-
 /// An access token. If its lifetime is unknown, it is used until it is rejected.
 #[derive(Clone, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
@@ -89,24 +77,6 @@ impl Grant {
         self.endpoint.url == other.endpoint.url
             && self.endpoint.client.id == other.endpoint.client.id
             && !is_other_account
-    }
-}
-
-impl TokenEndpoint {
-    pub fn new(provider: &Provider, client: Client) -> Self {
-        let methods = provider.field("token_endpoint_auth_methods_supported");
-        Self {
-            url: provider.metadata.token_endpoint.clone(),
-            revocation_url: provider
-                .field("revocation_endpoint")
-                .as_str()
-                .map(str::to_owned),
-            resource: provider.resource.clone(),
-            client,
-            has_secret_in_body: methods
-                .as_array()
-                .is_some_and(|all| all.iter().all(|it| it != "client_secret_basic")),
-        }
     }
 }
 
@@ -139,11 +109,22 @@ impl Token {
 }
 
 impl Authorizer {
-    pub(super) async fn redeem(
+    /// Completes the attempt that [matches](Attempt::matches) the callback.
+    pub async fn finish(
         &self,
-        mut attempt: Attempt,
-        code: &str,
+        attempt: Attempt,
+        callback: &Callback,
     ) -> Result<Grant, CredentialsError> {
+        let code = attempt.code(callback)?;
+        let mut grant = Box::pin(self.redeem(attempt, code)).await?;
+        if let Some(exchange) = &self.exchange {
+            // Report a forbidden exchange while the user is present.
+            grant.exchanged = Some(self.exchange_token(&grant, exchange).await?);
+        }
+        Ok(grant)
+    }
+
+    async fn redeem(&self, mut attempt: Attempt, code: &str) -> Result<Grant, CredentialsError> {
         let has_secret = self.client_secret(&attempt.endpoint)?.is_some();
         let response = match self.send_code(&attempt, code).await {
             // Issuers must support HTTP Basic, but many accept the secret only in the body.

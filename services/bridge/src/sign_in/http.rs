@@ -9,8 +9,9 @@ use reqwest::{Request, StatusCode, Url, header::ACCEPT};
 use rmcp::transport::auth::{OAuthHttpClient, OAuthHttpClientFuture, OAuthHttpRequest};
 
 use crate::{
+    credentials_error::{Cause, CredentialsError},
     file::Remote,
-    remote::{self, Cause, CredentialsError},
+    server,
 };
 
 pub const REQUEST_TIMEOUT: Duration = Duration::from_secs(15);
@@ -31,14 +32,14 @@ pub struct Http {
 impl Http {
     pub fn new(remote: &Remote, server: &Url) -> Self {
         Self {
-            options: remote::options(remote),
+            options: server::options(remote),
             allows_plaintext: server.scheme() == "http",
         }
     }
 
     /// Parses the address of an endpoint that the bridge or a browser will use.
     pub fn parse_url(&self, text: &str) -> Result<Url, CredentialsError> {
-        let url = remote::parse_url(text).ok();
+        let url = server::parse_url(text).ok();
         let url =
             url.filter(|it| it.scheme() == "https" || self.allows_plaintext || is_loopback(it));
         url.ok_or_else(|| {

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use outbound::Secrets;
+use outbound_auth::Secrets;
 
 use super::{
     Authorizer, ServerKind,
@@ -10,11 +10,9 @@ use super::{
     recipient,
 };
 use crate::{
+    credentials_error::{Cause, CredentialsError},
     file::{BridgeFileError, Remote},
-    remote::{
-        Cause, CredentialsError,
-        stored::{Credential, Slot, StoredCredential},
-    },
+    remote::stored::{Credential, Slot, StoredCredential},
     store::Store,
 };
 

@@ -2,11 +2,11 @@
 
 use futures::future::BoxFuture;
 use oauth2::{AsyncHttpClient, HttpRequest, HttpResponse};
-use outbound::Secrets;
+use outbound_auth::Secrets;
 use serde_json::{Value, json};
 
 use super::http::{Http, quote};
-use crate::remote::{Cause, CredentialsError};
+use crate::credentials_error::{Cause, CredentialsError};
 
 /// Sends a token request, and returns either a standard response with a token or an error.
 pub struct TokenTransport {

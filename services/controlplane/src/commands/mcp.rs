@@ -13,7 +13,7 @@ use client::{
     failure::Failure,
 };
 use contracts::ids::SkillKey;
-use edge::config::names;
+use edge::{config::names, http::mcp::address::Address};
 use local::{
     listener::{TlsArgs, parse_listen_address},
     up::{
@@ -22,7 +22,7 @@ use local::{
     },
 };
 use mcp::{
-    authorization::{Authorization, address::Address},
+    authorization::Authorization,
     call::{WAIT_S_DEFAULT, WAIT_S_MAX},
     connection::Connection,
     http::{self, ListenSettings},
@@ -104,7 +104,9 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
         };
         let stop = Stop::on_signals()?;
         let public = args.public_url.unwrap_or(url);
-        let address = Address::new(&public, None)?.with_configured_origins()?;
+        let address = Address::new(&public, None)
+            .and_then(Address::with_configured_origins)
+            .map_err(|error| Failure::Usage(error.to_string()))?;
         let servers = AuthorizationServers {
             issuers: args.identity_provider,
             scopes: args.scope,

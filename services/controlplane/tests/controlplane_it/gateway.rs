@@ -5,12 +5,9 @@ use std::{convert::Infallible, net::SocketAddr};
 use axum::{
     Json, Router, body::Body, extract::Request, http::HeaderMap, response::Response, routing::post,
 };
-use edge::session::codes::Codes;
+use edge::{http::mcp::address::Address, session::codes::Codes};
 use local::up::gateway::{self, Upstreams};
-use mcp::{
-    authorization::{Authorization, address::Address},
-    http::McpEndpoint,
-};
+use mcp::{authorization::Authorization, http::McpEndpoint};
 use reqwest::{Client, Method, StatusCode};
 use serde_json::{Value, json};
 use tokio::{net::TcpListener, sync::mpsc};

@@ -39,9 +39,12 @@ use axum::{
 };
 use client::{api::TokenClient, failure::Failure};
 use contracts::{canonical::Digest, time::Timestamp};
-use edge::config::names;
+use edge::{
+    config::names,
+    http::mcp::{Issuer, address::Address, public_cors},
+};
 use host::clock::{Ambient as _, System};
-use mcp::authorization::{Authorization, Issuer, address::Address, public_cors};
+use mcp::authorization::Authorization;
 use serde_json::{Value, json};
 use tokio_util::sync::CancellationToken;
 

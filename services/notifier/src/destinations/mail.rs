@@ -4,10 +4,13 @@ use std::path::{Path, PathBuf};
 
 use lettre::message::Mailbox;
 use outbound::{
-    Options, Secrets, Tls,
+    Options, Tls,
     address::{PrivateAddressError, is_private_literal},
-    oauth::{OAuth, TokenProvider},
     secret,
+};
+use outbound_auth::{
+    Secrets,
+    oauth::{OAuth, TokenProvider},
 };
 use reqwest::{Client, Url};
 use schemars::JsonSchema;

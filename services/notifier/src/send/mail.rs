@@ -121,7 +121,7 @@ async fn authenticate(
             if let Authentication::OAuth(tokens, _) = authentication {
                 tokens.invalidate(&secret);
             }
-            let secrets = outbound::Secrets::default();
+            let secrets = outbound_auth::Secrets::default();
             secrets.register(&secret);
             let response = if error.is_client() {
                 "check the token's scope, and that it belongs to `user`".to_owned()

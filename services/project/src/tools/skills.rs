@@ -15,10 +15,8 @@ use bridge::{
 };
 use client::{failure::Failure, input::InputText};
 use contracts::{
-    bundle::DEVELOPMENT,
-    canonical::Digest,
     facts::facts_digest,
-    ids::{Fingerprint, SkillKey, SkillVersion},
+    ids::{SkillKey, SkillVersion},
     manifest::{CALLER_ENTRY_POINT, SkillManifest},
     task::STORE_PREFIX,
 };
@@ -43,20 +41,6 @@ pub struct Skills {
 pub enum Server {
     Bridge(BridgeFile),
     Functions(PathBuf),
-}
-
-/// Returns the names of a development skill whose version is derived from its content.
-pub fn identity(key: &SkillKey, content: Digest) -> SkillIdentity {
-    // The letter keeps the identifier from being numeric, which must not have a leading zero.
-    let Ok(version) = format!("1.0.0-p{}", Fingerprint::short(content)).parse() else {
-        unreachable!("a letter and hexadecimal digits are a valid pre-release identifier")
-    };
-    SkillIdentity {
-        key: key.clone(),
-        version,
-        publisher: DEVELOPMENT.to_owned(),
-        provenance: DEVELOPMENT.to_owned(),
-    }
 }
 
 impl Entry<'_> {
@@ -95,7 +79,7 @@ impl Entry<'_> {
             &found.actions,
             &found.tools,
         ));
-        let names = identity(self.name, content);
+        let names = SkillIdentity::development(self.name, content);
         let proposal = found
             .proposal(&names)
             .map_err(|error| self.problem("", error))?;
@@ -196,7 +180,7 @@ impl Entry<'_> {
 
     fn versioned(&self, mut manifest: SkillManifest) -> Skills {
         let content = facts_digest(&(self.digest(), &manifest.metadata, &manifest.artifact));
-        let version = identity(self.name, content).version;
+        let version = SkillIdentity::development(self.name, content).version;
         manifest.skill.version = version.to_string();
         Skills {
             version,

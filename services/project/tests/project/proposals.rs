@@ -5,15 +5,14 @@ use std::collections::BTreeMap;
 use bridge::{
     file::Tools,
     proposal::{
-        DiscoveredActions, PreviousImport, classify, complete_function, complete_functions,
-        propose_targets, protect, revise,
+        DiscoveredActions, PreviousImport, SkillIdentity, classify, complete_function,
+        complete_functions, propose_targets, protect, revise,
     },
 };
 use contracts::{
     canonical::Digest,
     manifest::{ActionDefinition, DeclaredRisk, Effect},
 };
-use project::tools::skills::identity;
 use serde_json::{Value, json};
 
 pub fn strings(names: &str) -> Value {
@@ -171,7 +170,7 @@ fn verbs_determine_labels_and_assumed_reads() {
 /// Imports a server, replaces fields of its action, and imports it again with other inputs.
 fn reimport(first: &DiscoveredActions, edits: &Value, inputs: &str) -> ActionDefinition {
     let name = first.actions.keys().next().unwrap().as_str();
-    let names = identity(&"office".parse().unwrap(), Digest::of(b""));
+    let names = SkillIdentity::development(&"office".parse().unwrap(), Digest::of(b""));
     let files = revise(
         &first.proposal(&names).unwrap(),
         &PreviousImport::default(),
@@ -263,7 +262,7 @@ fn a_reservation_is_a_purchase_unless_it_is_declared_harmless_and_mentions_no_co
 #[test]
 fn rules_can_name_in_process_tools_that_are_not_installed_yet() {
     let files = crate::kit::Files::new();
-    let names = identity(&"own".parse().unwrap(), Digest::of(b""));
+    let names = SkillIdentity::development(&"own".parse().unwrap(), Digest::of(b""));
     let mut manifest = json!(
         server("notify", "", &strings("text"))
             .proposal(&names)

@@ -1,5 +1,5 @@
-//! The forms in which a server may echo a secret: base64, URL and JSON encodings. `outbound` searches for them in
-//! responses, and `masking` in views.
+//! The forms in which a server may echo a secret: base64, URL and JSON encodings. `outbound-auth` searches for them
+//! in responses, and `masking` in views.
 
 use std::fmt::Write as _;
 

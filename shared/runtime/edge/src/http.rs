@@ -6,6 +6,7 @@
 //! * [`rejection`]: request details in error responses
 //! * [`api_documents`]: public API descriptions
 //! * [`instrumentation`]: per-request metrics and traces
+//! * [`mcp`]: the address of the MCP endpoint, and the source of its tokens
 //! * [`server`], [`tls`]: connections, connection limits and TLS
 
 pub mod admission;
@@ -14,6 +15,7 @@ pub mod body;
 pub mod epoch;
 pub mod input;
 pub mod instrumentation;
+pub mod mcp;
 pub mod rejection;
 pub mod server;
 pub mod tls;

@@ -15,7 +15,10 @@ use axum::{
     response::{IntoResponse as _, Response},
     routing::get,
 };
-use host::health::{Health, UnreadyReason};
+use host::{
+    health::{Health, UnreadyReason},
+    observe,
+};
 use journal::{Journal, health::HealthError};
 use serde_json::{Value, json};
 use telemetry::metrics::Metrics;
@@ -104,6 +107,6 @@ async fn render_metrics(State((metrics, readiness)): State<(Arc<Metrics>, Readin
         (CACHE_CONTROL, HeaderValue::from_static("no-store")),
     ];
     let is_ready = readiness.reasons().await.is_empty();
-    let text = metrics.render(is_ready, readiness.journal.as_ref());
+    let text = metrics.render(is_ready, observe::connection(readiness.journal.as_ref()));
     (headers, text).into_response()
 }

@@ -13,7 +13,7 @@ use std::{future::Future, net::SocketAddr, process::ExitCode, sync::Arc, time::D
 use anyhow::Context as _;
 use axum::{Router, middleware};
 use contracts::event::Service;
-use host::{access, clock::System, freshness, process::Host};
+use host::{access, clock::System, freshness, observe, process::Host};
 use journal::{Journal, format_error_chain, jetstream::JetStreamJournal};
 use telemetry::logging::{self, LogFormat};
 use tokio::net::TcpListener;
@@ -96,7 +96,9 @@ where
     host.fold_age_max = freshness::fold_age_max(config.archive.live);
     let metrics = Arc::clone(&host.metrics);
     connected.observe_group_commits(move |events, commit_outcome| {
-        metrics.log.record_group(events, commit_outcome);
+        metrics
+            .log
+            .record_group(events, observe::group_outcome(commit_outcome));
     });
     host.tracer = logging::tracer(&host.process(), &config.traces, &host.metrics);
     let host = Arc::new(host);

@@ -20,7 +20,7 @@ use tracing::Instrument as _;
 
 use crate::{
     aggregate::Aggregate,
-    failpoint,
+    failpoint, observe,
     process::Host,
     processing_error::{ProcessingError, classify_unreadable, poison_on_panic, settle_delivery},
     tracked::Tracked,
@@ -59,7 +59,7 @@ pub async fn run(
     let mut consumers = JoinSet::new();
     for (purpose, deliveries) in consume_all(&host, specs).await? {
         let consumption = &host.metrics.consumption;
-        let metrics = consumption.consumer(purpose, deliveries.outstanding_counter());
+        let metrics = consumption.consumer(purpose.as_str(), deliveries.outstanding_counter());
         let handler = Arc::clone(&handler);
         consumers.spawn(consume(Arc::clone(&host), deliveries, metrics, handler));
     }
@@ -107,8 +107,8 @@ async fn consume(
             },
             delivery = deliveries.next(), if !full => delivery,
         };
-        metrics.record_delivery(&delivery);
-        let span = logging::message_span(&delivery.message);
+        observe::record_delivery(&metrics, &delivery);
+        let span = observe::message_span(&delivery.message);
         let work = process_delivery(Arc::clone(&host), delivery, Arc::clone(&handler));
         tasks.spawn(work.instrument(span));
     }

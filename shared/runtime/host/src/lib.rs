@@ -14,7 +14,7 @@
 //! * [`invariant`]: contains a panic within the work on one aggregate
 //! * `backup_wait`: delays an unrepeatable call until it is backed up
 //! * [`bridges`]: requests about users' credentials
-//! * [`access`]: writes the access log
+//! * [`access`]: writes the access log; [`observe`]: metrics and spans for the journal
 //! * [`clock`], [`health`]: time, randomness and readiness
 //! * [`failpoint`]: points at which a test can kill the process or break an invariant
 
@@ -31,6 +31,7 @@ pub mod freshness;
 pub mod health;
 pub mod incident;
 pub mod invariant;
+pub mod observe;
 pub mod process;
 pub mod processing_error;
 pub mod tracked;

@@ -16,7 +16,7 @@ use telemetry::trace::{
 };
 use tokio::time::Instant;
 
-use crate::{aggregate::Aggregate, failpoint, freshness::AsOf, process::Host};
+use crate::{aggregate::Aggregate, failpoint, freshness::AsOf, observe, process::Host};
 
 #[derive(Debug, thiserror::Error)]
 pub enum WriteError {
@@ -175,7 +175,7 @@ impl Writer<'_> {
         self.host
             .metrics
             .log
-            .record_failure(&error, started.elapsed());
+            .record_failure(observe::failure_outcome(&error), started.elapsed());
         match error {
             AppendError::Conflict { .. } => WriteError::Conflict { version },
             AppendError::NotClaimChecked { .. }

@@ -4,8 +4,7 @@
 //! * [`Options`]: builds a client; [`Tls`]: its certificates; [`proxy`]: the proxy variables
 //! * [`address`]: the guard against private addresses
 //! * [`cause`], [`retry_after`]: why a request failed, and when to retry it
-//! * [`secret`]: secrets in files and variables; [`Secrets`]: masks them in responses
-//! * [`oauth`]: access tokens
+//! * [`secret`]: secrets in files and variables
 //!
 //! By design, clients do not follow redirects, which could lead anywhere, and do not retry, because only the caller
 //! knows whether a retry is safe.
@@ -13,8 +12,6 @@
 pub mod address;
 mod client;
 mod failure;
-pub mod mask;
-pub mod oauth;
 pub mod proxy;
 pub mod secret;
 mod tls;
@@ -22,6 +19,5 @@ mod tls;
 pub use self::{
     client::{Options, SetupError},
     failure::{cause, retry_after, root_cause},
-    mask::Secrets,
     tls::Tls,
 };

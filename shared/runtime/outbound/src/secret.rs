@@ -50,7 +50,7 @@ pub enum SecretError {
 }
 
 impl Setting {
-    /// Reads the current value. [`crate::Secrets::resolve`] also registers it for masking.
+    /// Reads the current value. `outbound_auth::Secrets::resolve` also registers it for masking.
     pub fn read_value(&self) -> Result<String, SecretError> {
         let (prefix, value) = self.parts()?;
         Ok(format!("{prefix}{value}"))
@@ -68,7 +68,7 @@ impl Setting {
         clippy::disallowed_methods,
         reason = "the configuration specifies the variable"
     )]
-    pub(crate) fn parts(&self) -> Result<(&str, String), SecretError> {
+    pub fn parts(&self) -> Result<(&str, String), SecretError> {
         match self {
             Self::Text(text) => Ok(("", text.clone())),
             Self::File(SecretFile { file, prefix }) => Ok((prefix, read(file)?)),

@@ -19,8 +19,6 @@ use contracts::{
     ids::Incarnation,
     subject::{AggregateId, AggregateKind},
 };
-use journal::delivery::Message;
-use journal::format_error_chain;
 use opentelemetry::KeyValue;
 use opentelemetry_sdk::{Resource, resource::TelemetryResourceDetector};
 use tracing::{Span, error_span, field::Empty};
@@ -64,18 +62,6 @@ pub fn start(filter: &str, format: LogFormat) {
     };
     if unreadable {
         tracing::warn!("invalid log filter: using `info`");
-    }
-}
-
-/// Returns the logging span for handling a message. Lines within it include the message's aggregate.
-pub fn message_span(message: &Message) -> Span {
-    match message {
-        Message::Event { recorded, .. } => {
-            let traceparent = recorded.attributes.traceparent.as_deref();
-            aggregate_span(&recorded.subject.aggregate, traceparent)
-        }
-        Message::Timer(timer) => aggregate_span(&timer.aggregate, None),
-        Message::Inbox { .. } | Message::Unreadable { .. } => Span::none(),
     }
 }
 
@@ -131,7 +117,7 @@ pub fn tracer(process: &Process, traces: &TraceSettings, metrics: &Arc<Metrics>)
     match export::start(collector, &resource(process, collector), metrics) {
         Ok(started) => Some(started),
         Err(error) => {
-            tracing::error!("span export is disabled: {}", format_error_chain(&error));
+            tracing::error!("span export is disabled: {}", outbound::cause(&error));
             None
         }
     }

@@ -31,7 +31,6 @@ use contracts::{
     event::{Event, Service},
     time::Timestamp,
 };
-use journal::Journal;
 use prometheus_client::{
     encoding::text::encode,
     metrics::{counter::Counter, gauge::Gauge, info::Info},
@@ -157,14 +156,21 @@ impl Metrics {
     }
 
     /// Returns the current metrics as the response body for `GET /metrics`.
-    pub fn render(&self, is_ready: bool, journal: &dyn Journal) -> String {
-        self.process.refresh(is_ready, journal);
+    pub fn render(&self, is_ready: bool, broker: BrokerConnection) -> String {
+        self.process.refresh(is_ready, broker);
         self.consumption.refresh();
         let mut text = String::new();
         // Writing to a string cannot fail.
         let _ = encode(&mut text, &self.registry);
         text
     }
+}
+
+/// The state of a process's connection to the broker.
+#[derive(Debug, Clone, Copy)]
+pub struct BrokerConnection {
+    pub is_connected: bool,
+    pub reconnections: u64,
 }
 
 impl fmt::Debug for Metrics {
@@ -204,12 +210,12 @@ impl Process {
         );
     }
 
-    fn refresh(&self, is_ready: bool, journal: &dyn Journal) {
-        self.connected.set(i64::from(journal.is_connected()));
+    fn refresh(&self, is_ready: bool, broker: BrokerConnection) {
+        self.connected.set(i64::from(broker.is_connected));
         self.ready.set(i64::from(is_ready));
         let before = self.reconnections.get();
         self.reconnections
-            .inc_by(journal.epoch().saturating_sub(before));
+            .inc_by(broker.reconnections.saturating_sub(before));
     }
 }
 

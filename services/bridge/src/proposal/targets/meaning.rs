@@ -4,7 +4,7 @@ use serde_json::Value;
 use skills::shape::Shape;
 
 use crate::proposal::{
-    classification::{LOCATOR_WORDS, SECRET_FIELDS, is_locator},
+    vocabulary::{LOCATOR_WORDS, SECRET_FIELDS, is_locator},
     words::{has_any, is_listed, summary, words},
 };
 

@@ -13,13 +13,12 @@ use bridge::{
     file::{McpClient, McpServer, McpTools, Process, SecretVariable, Sessions, Setting, Tools},
     http::{self, import::ImportedApi},
     mcp,
-    proposal::{Note, SkillIdentity, derive_key, keep_names, revise},
+    proposal::{Note, SkillIdentity, derive_key, keep_names, revise, skip_uninstallable},
     sign_in::{ServerKind, shared},
 };
 use client::failure::Failure;
 use contracts::ids::{SkillKey, SkillVersion};
 use ops::keys::DEVELOPMENT;
-use project::tools::discovery::skip_uninstallable;
 use skills::review;
 use terminal::session::GlobalArgs;
 

@@ -6,7 +6,10 @@ use axum::http::{HeaderName, HeaderValue};
 use bridge::{
     file::{BridgeFile, McpServer, Remote, SecretFile, Setting, Tools},
     http, mcp,
-    proposal::{Access, DiscoveredActions, PreviousImport, SkillIdentity, revise},
+    proposal::{
+        Access, DiscoveredActions, PreviousImport, SkillIdentity, revise, skip_uninstallable,
+        warning_lines,
+    },
 };
 use compiler::{input::one_finding, schema::findings::INVALID_VALUE};
 use contracts::{
@@ -18,7 +21,6 @@ use contracts::{
     task::ASSUMED_READ,
 };
 use outbound::address::{PrivateAddressError, lookup};
-use project::tools::{discovery::skip_uninstallable, review, skills::identity};
 use reqwest::Url;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
@@ -126,7 +128,7 @@ impl Connection {
         notes.extend(assumed.filter_map(|it| Some(format!("{}: {}", it.action?, it.message))));
         let described = json!([found.description, found.actions]);
         let digest = facts_digest(&(&self.url, &described));
-        let names = identity(&name, digest);
+        let names = SkillIdentity::development(&name, digest);
         skip_uninstallable(&mut found, &names).map_err(|error| invalid("url", error))?;
         let skipped = found.skipped.iter();
         notes.extend(skipped.map(|it| format!("{} is omitted: {}", it.name, it.reason)));
@@ -279,7 +281,7 @@ fn describe(
     let proposal = found.proposal(names).map_err(|it| invalid("url", it))?;
     let revision = revise(&proposal, &PreviousImport::default(), true);
     let revision = revision.map_err(|error| invalid("url", error))?;
-    notes.extend(revision.manifests.iter().flat_map(review::warning_lines));
+    notes.extend(revision.manifests.iter().flat_map(warning_lines));
     let assumed = found
         .actions
         .iter()

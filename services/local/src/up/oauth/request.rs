@@ -8,7 +8,7 @@ use axum::{
 };
 use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
 use contracts::canonical::Digest;
-use mcp::authorization::address::{Address, PATH};
+use edge::http::mcp::address::{Address, PATH};
 use reqwest::Url;
 use serde::Deserialize;
 

@@ -13,9 +13,9 @@ use axum::{
     http::HeaderMap,
 };
 use contracts::{canonical::Digest, time::Timestamp};
-use edge::http::body;
+use edge::http::{body, mcp::address::PATH};
 use host::clock::{Ambient as _, System};
-use mcp::{authorization::address::PATH, call::WAIT_S_MAX};
+use mcp::call::WAIT_S_MAX;
 use reqwest::Url;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use serde_json::{Value, json};

@@ -180,7 +180,7 @@ impl Client {
             return Ok(fields);
         }
         let text = |name: &str| fields.get(name).and_then(Value::as_str);
-        let secrets = outbound::Secrets::default();
+        let secrets = outbound_auth::Secrets::default();
         secrets.register(secret.unwrap_or_default());
         let description = text("error_description").map(|it| secrets.mask(it));
         Err(SignInError::Rejected {

@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, net::TcpListener, sync::Arc, time::Duration};
 
 use contracts::{event::Service, time::Timestamp};
-use host::{clock::System, process::Host};
+use host::{clock::System, observe, process::Host};
 use journal::{layout::StreamCount, memory::MemoryJournal};
 use opentelemetry_proto::tonic::common::v1::any_value::Value;
 use telemetry::{
@@ -78,7 +78,7 @@ impl Exporter {
     /// Returns the nonzero counts of exported spans and of dropped spans by reason.
     fn counted(&self) -> BTreeMap<String, u64> {
         let journal = self.host.journal.as_ref();
-        let text = self.host.metrics.render(true, journal);
+        let text = self.host.metrics.render(true, observe::connection(journal));
         let of_spans = text.lines().filter_map(|line| {
             let line = line.strip_prefix("control_plane_spans_")?;
             let (name, count) = line.rsplit_once(' ')?;

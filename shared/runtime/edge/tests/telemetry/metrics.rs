@@ -15,7 +15,7 @@ use contracts::{
     time::Timestamp,
 };
 use expect_test::expect_file;
-use host::processing_error::ProcessingError;
+use host::{observe, processing_error::ProcessingError};
 use journal::{
     append::AppendError,
     delivery::Purpose,
@@ -40,7 +40,7 @@ fn text(service: Service, used: impl FnOnce(&Metrics)) -> String {
     let metrics = Metrics::new(service, start);
     used(&metrics);
     let journal = MemoryJournal::new(StreamCount::ONE, start);
-    metrics.render(true, &journal)
+    metrics.render(true, observe::connection(&journal))
 }
 
 /// Records every metric once.
@@ -48,11 +48,17 @@ fn everything(metrics: &Metrics) {
     let took = Duration::from_millis(7);
     let subject = "controlPlane.demo".to_owned();
     let conflict = AppendError::Conflict { subject };
-    metrics.log.record_failure(&conflict, took);
-    metrics.log.record_group(20, CommitOutcome::Rejected);
+    metrics
+        .log
+        .record_failure(observe::failure_outcome(&conflict), took);
+    metrics
+        .log
+        .record_group(20, observe::group_outcome(CommitOutcome::Rejected));
     metrics.log.record_incident("POISON_MESSAGE");
     metrics.decisions.record("plan.verified", Outcome::Appended);
-    metrics.consumption.consumer(Purpose::Drive, Box::new(|| 3));
+    metrics
+        .consumption
+        .consumer(Purpose::Drive.as_str(), Box::new(|| 3));
     metrics
         .consumption
         .record_error(ProcessingError::Transient(String::new()).kind());
@@ -85,7 +91,7 @@ fn everything(metrics: &Metrics) {
     };
     metrics
         .archiving
-        .set_servers([("n1".to_owned(), server)].into());
+        .set_servers([("n1".to_owned(), observe::server_usage(&server))].into());
     metrics
         .notices
         .record("approvers", notices::NoticeOutcome::Sent);

@@ -17,7 +17,7 @@ use edge::http::{
     fallback,
     instrumentation::instrument_routes,
 };
-use host::process::Host;
+use host::{observe, process::Host};
 use telemetry::{logging, trace::settings::TraceSettings};
 use tower::ServiceExt as _;
 
@@ -105,7 +105,10 @@ impl World {
     /// Returns the request metrics that are not zero.
     fn counted(&self) -> Vec<String> {
         let journal = Arc::clone(&self.host.journal);
-        let text = self.host.metrics.render(true, journal.as_ref());
+        let text = self
+            .host
+            .metrics
+            .render(true, observe::connection(journal.as_ref()));
         let mut counted: Vec<String> = text
             .lines()
             .filter(|line| line.starts_with("control_plane_request"))

@@ -2,8 +2,9 @@
 
 use std::{fs, time::Duration};
 
-use outbound::{
-    Options, Secrets, Tls,
+use outbound::{Options, Tls};
+use outbound_auth::{
+    Secrets,
     oauth::{OAuth, TokenProvider},
 };
 use reqwest::Client;

@@ -3,7 +3,8 @@
 use std::time::Duration;
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
-use outbound::{Secrets, retry_after};
+use outbound::retry_after;
+use outbound_auth::Secrets;
 use reqwest::header::{DATE, HeaderMap, RETRY_AFTER};
 use serde_json::json;
 

@@ -3,7 +3,6 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use contracts::{position::StreamId, time::Timestamp};
-use journal::jetstream::Server;
 use prometheus_client::metrics::{family::Family, gauge::Gauge};
 use tokio::sync::Notify;
 
@@ -16,6 +15,14 @@ labels!(
     /// dropped.
     OfServer { server: String }
 );
+
+/// The storage usage of one broker server.
+#[derive(Debug, Clone, Copy)]
+pub struct ServerUsage {
+    pub can_store: bool,
+    pub bytes: u64,
+    pub bytes_max: u64,
+}
 
 /// The archiving progress of each stream, and the broker's storage usage.
 #[derive(Debug, Default)]
@@ -141,7 +148,7 @@ impl ArchiveMetrics {
     }
 
     /// Replaces the values for all broker servers, keyed by name.
-    pub fn set_servers(&self, servers: BTreeMap<String, Server>) {
+    pub fn set_servers(&self, servers: BTreeMap<String, ServerUsage>) {
         let number = |bytes| i64::try_from(bytes).unwrap_or(i64::MAX);
         for family in [
             &self.server_can_store,

@@ -8,7 +8,6 @@ use std::{
     sync::{Mutex, MutexGuard, PoisonError},
 };
 
-use journal::delivery::{Delivery, OutstandingCounter, Purpose};
 use prometheus_client::metrics::{counter::Counter, family::Family, gauge::Gauge};
 
 use super::registry::{Counts, MetricRegistry, Stream, labels};
@@ -31,6 +30,9 @@ pub struct Consumption {
     errors: Counts<OfTrouble>,
     outstanding_gauges: Mutex<BTreeMap<&'static str, OutstandingGauge>>,
 }
+
+/// Returns the number of deliveries that are not yet acknowledged or returned.
+type OutstandingCounter = Box<dyn Fn() -> usize + Send + Sync>;
 
 struct OutstandingGauge {
     gauge: Gauge,
@@ -70,8 +72,7 @@ impl Consumption {
     }
 
     /// Registers the metrics for one of this process's consumers.
-    pub fn consumer(&self, purpose: Purpose, outstanding: OutstandingCounter) -> Consumer {
-        let consumer = purpose.as_str();
+    pub fn consumer(&self, consumer: &'static str, outstanding: OutstandingCounter) -> Consumer {
         let label = OfConsumer { consumer };
         for kind in ["transient", "newer", "stuck", "poison", "fatal"] {
             drop(self.errors.get_or_create(&OfTrouble { trouble: kind }));
@@ -123,15 +124,15 @@ pub struct Consumer {
 }
 
 impl Consumer {
-    pub fn record_delivery(&self, delivery: &Delivery) {
+    pub fn record_delivery(&self, stream: Stream, is_redelivery: bool, pending: Option<u64>) {
         self.deliveries.inc();
-        if delivery.delivery_count > 1 {
+        if is_redelivery {
             self.redeliveries.inc();
         }
-        if let Some(pending) = delivery.pending {
+        if let Some(pending) = pending {
             let gauge = self.pending.get_or_create(&OfStream {
                 consumer: self.name,
-                stream: Stream::of(&delivery.message),
+                stream,
             });
             gauge.set(i64::try_from(pending).unwrap_or(i64::MAX));
         }

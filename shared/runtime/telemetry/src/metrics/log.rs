@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 
 use contracts::event::{EventName, Service};
-use journal::{append::AppendError, jetstream::CommitOutcome};
 use prometheus_client::metrics::{counter::Counter, histogram::Histogram};
 use tokio::time::Duration;
 
@@ -33,6 +32,26 @@ const INCIDENTS: [&str; 5] = [
     "LOG_FORKED",
     "POISON_MESSAGE",
 ];
+
+/// The result of appending an event or a group of events.
+#[derive(Debug, Clone, Copy)]
+pub enum AppendOutcome {
+    Stored,
+    Conflict,
+    Rejected,
+    Unknown,
+}
+
+impl AppendOutcome {
+    const fn as_str(self) -> &'static str {
+        match self {
+            Self::Stored => "stored",
+            Self::Conflict => "conflict",
+            Self::Rejected => "refused",
+            Self::Unknown => "unknown",
+        }
+    }
+}
 
 /// Metrics of appends and stored events.
 #[derive(Debug)]
@@ -121,26 +140,15 @@ impl Log {
     }
 
     /// Counts an event that was not stored, or whose outcome is unknown.
-    pub fn record_failure(&self, error: &AppendError, elapsed: Duration) {
-        let outcome = match error {
-            AppendError::Conflict { .. } => "conflict",
-            AppendError::Unavailable { .. } => "unknown",
-            AppendError::NotClaimChecked { .. }
-            | AppendError::DigestMismatch { .. }
-            | AppendError::Payload { .. }
-            | AppendError::Rejected { .. } => "refused",
-        };
+    pub fn record_failure(&self, outcome: AppendOutcome, elapsed: Duration) {
+        let outcome = outcome.as_str();
         let appends = self.appends.get_or_create(&OfOutcome { outcome });
         appends.observe(elapsed.as_secs_f64());
     }
 
     /// Counts a group of events that were appended together.
-    pub fn record_group(&self, events: u32, result: CommitOutcome) {
-        let outcome = match result {
-            CommitOutcome::Stored => "stored",
-            CommitOutcome::Rejected => "refused",
-            CommitOutcome::Unknown => "unknown",
-        };
+    pub fn record_group(&self, events: u32, outcome: AppendOutcome) {
+        let outcome = outcome.as_str();
         let groups = self.groups.get_or_create(&OfOutcome { outcome });
         groups.observe(f64::from(events));
     }

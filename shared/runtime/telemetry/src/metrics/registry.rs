@@ -3,10 +3,6 @@
 use std::{borrow::Cow, fmt::Write as _};
 
 use contracts::{event::Service, position::StreamId};
-use journal::{
-    delivery::Message,
-    layout::{INBOX, TIMERS},
-};
 use prometheus_client::{
     encoding::{EncodeLabelSet, EncodeLabelValue, EncodeMetric, LabelValueEncoder},
     metrics::{
@@ -213,30 +209,15 @@ pub fn render_table(all: &[Description]) -> String {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum Stream {
     Log(StreamId),
-    Timers,
-    Inbox,
-}
-
-impl Stream {
-    /// Returns the stream that a message came from.
-    pub fn of(message: &Message) -> Self {
-        match message {
-            Message::Event { position, .. } => Self::Log(position.stream),
-            Message::Timer(_) => Self::Timers,
-            Message::Inbox { .. } => Self::Inbox,
-            Message::Unreadable { position, .. } => {
-                position.map_or(Self::Timers, |position| Self::Log(position.stream))
-            }
-        }
-    }
+    /// A stream outside the log, by name.
+    Other(&'static str),
 }
 
 impl EncodeLabelValue for Stream {
     fn encode(&self, encoder: &mut LabelValueEncoder<'_>) -> Result<(), std::fmt::Error> {
         match self {
             Self::Log(stream) => encoder.write_str(&stream.name()),
-            Self::Timers => encoder.write_str(TIMERS),
-            Self::Inbox => encoder.write_str(INBOX),
+            Self::Other(name) => encoder.write_str(name),
         }
     }
 }

@@ -14,7 +14,7 @@ use contracts::{
     record::RecordedEvent,
     subject::AggregateId,
 };
-use host::{clock::System, process::Host};
+use host::{clock::System, observe, process::Host};
 use journal::{Journal, layout::StreamCount, memory::MemoryJournal};
 use sqlx::{AssertSqlSafe, Connection as _, Executor as _, PgConnection, Row as _};
 use testkit::{fixtures::seal_all, postgres::Postgres, time::poll};
@@ -151,7 +151,10 @@ impl Replica {
 
     pub fn metric(&self, name: &str) -> u64 {
         metric(
-            &self.host.metrics.render(true, self.host.journal.as_ref()),
+            &self
+                .host
+                .metrics
+                .render(true, observe::connection(self.host.journal.as_ref())),
             name,
         )
     }

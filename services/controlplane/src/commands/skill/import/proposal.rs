@@ -4,6 +4,7 @@
 use std::{collections::BTreeMap, fs, path::PathBuf};
 
 use anyhow::Context as _;
+use bridge::proposal::warning_lines;
 use client::{api::Api, calls, failure::Failure};
 use contracts::{
     ids::{ActionName, ExecutionId, SkillKey},
@@ -12,7 +13,7 @@ use contracts::{
     task::TaskSettings,
 };
 use ops::keys::DEVELOPMENT;
-use project::tools::review::{Protection, warning_lines};
+use project::tools::review::Protection;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 use skills::review;

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use bridge::{
     file::Tools,
-    proposal::{Change, DiscoveredActions, Note, Revision, may_handle_secrets},
+    proposal::{Change, DiscoveredActions, Note, Revision, may_handle_secrets, warning_lines},
 };
 use contracts::{
     ids::ActionName,
@@ -13,7 +13,7 @@ use contracts::{
     truncate,
     wording::NO_CURRENCY,
 };
-use project::tools::review::{self, Protection};
+use project::tools::review::Protection;
 use serde_json::{Value, json};
 use terminal::{
     screen::{Screen, sanitize_text, shell_quote},
@@ -62,7 +62,7 @@ impl Report<'_> {
             .iter()
             .map(|it| Protection::of(it, &TaskSettings::default()))
             .collect();
-        let warnings: Vec<_> = manifests.iter().flat_map(review::warning_lines).collect();
+        let warnings: Vec<_> = manifests.iter().flat_map(warning_lines).collect();
         let first = manifests.first().map(|manifest| &manifest.skill);
         let report = json!({
             "skillKey": first.map(|skill| &skill.key),

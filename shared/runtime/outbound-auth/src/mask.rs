@@ -7,9 +7,8 @@ use std::{
 };
 
 use aho_corasick::{AhoCorasick, AhoCorasickKind};
+use outbound::secret::{SecretError, Setting};
 use serde_json::Value;
-
-use crate::secret::{SecretError, Setting};
 
 const MASK: &str = "[REDACTED]";
 

@@ -3,13 +3,17 @@
 
 use auth::resource::{Url, is_loopback, is_same_server};
 use axum::http::{HeaderMap, HeaderValue, header::HOST, uri::Authority};
-use client::failure::Failure;
-use edge::config::origins::Origins;
+
+use crate::config::origins::Origins;
 
 /// The URL path of the endpoint.
 pub const PATH: &str = "/mcp";
 
 const LOOPBACK_ORIGINS: [&str; 3] = ["http://127.0.0.1:*", "http://[::1]:*", "http://localhost:*"];
+
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
+pub struct InvalidAddress(String);
 
 #[derive(Clone)]
 pub struct Address {
@@ -20,7 +24,7 @@ pub struct Address {
 }
 
 impl Address {
-    pub fn new(direct: &str, public: Option<&str>) -> Result<Self, Failure> {
+    pub fn new(direct: &str, public: Option<&str>) -> Result<Self, InvalidAddress> {
         Ok(Self {
             direct: parse(direct)?,
             public: parse(public.unwrap_or(direct))?,
@@ -29,9 +33,9 @@ impl Address {
     }
 
     /// Also allows the origins that the environment allows for the API.
-    pub fn with_configured_origins(self) -> Result<Self, Failure> {
+    pub fn with_configured_origins(self) -> Result<Self, InvalidAddress> {
         let other_origins =
-            Origins::from_env().map_err(|error| Failure::Usage(error.to_string()))?;
+            Origins::from_env().map_err(|error| InvalidAddress(error.to_string()))?;
         Ok(Self {
             other_origins,
             ..self
@@ -58,7 +62,7 @@ impl Address {
         self.requested(headers)
     }
 
-    pub(super) fn origins(&self) -> Vec<String> {
+    pub fn origins(&self) -> Vec<String> {
         let mut origins: Vec<_> = self.other_origins.names().map(str::to_owned).collect();
         origins.extend([&self.direct, &self.public].map(|it| it.origin().ascii_serialization()));
         if is_local(&self.direct) {
@@ -67,7 +71,7 @@ impl Address {
         origins
     }
 
-    pub(super) fn allows_origin(&self, origin: &HeaderValue) -> bool {
+    pub fn allows_origin(&self, origin: &HeaderValue) -> bool {
         let origin = origin.to_str().unwrap_or_default();
         let are_both_local =
             is_local(&self.direct) && Url::parse(origin).is_ok_and(|it| is_local(&it));
@@ -87,11 +91,11 @@ impl Address {
     }
 }
 
-fn parse(text: &str) -> Result<Url, Failure> {
+fn parse(text: &str) -> Result<Url, InvalidAddress> {
     let url = Url::parse(text).ok();
     url.filter(|it| matches!(it.scheme(), "http" | "https"))
         .ok_or_else(|| {
-            Failure::Usage(format!(
+            InvalidAddress(format!(
                 "invalid URL `{text}`: it must start with `https://` or `http://`"
             ))
         })

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use outbound::{address::PrivateAddressError, cause, secret::SecretError};
 use reqwest::{
     Client, StatusCode, Url,
     header::{ACCEPT, CONTENT_TYPE},
@@ -9,7 +10,7 @@ use reqwest::{
 use serde_json::Value;
 
 use super::{OAuth, refresh::RefreshToken};
-use crate::{Secrets, address::PrivateAddressError, cause, secret::SecretError};
+use crate::Secrets;
 
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(15);
 

@@ -8,7 +8,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use crate::secret::{self, SecretError};
+use outbound::secret::{self, SecretError};
 
 pub struct RefreshToken {
     file: PathBuf,

@@ -12,16 +12,14 @@ use std::{
     time::Duration,
 };
 
+use outbound::secret::{self, SecretError, Setting};
 use reqwest::{Client, Url};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
 use self::endpoint::{Endpoint, IssuedToken};
-use crate::{
-    Secrets,
-    secret::{self, SecretError, Setting},
-};
+use crate::Secrets;
 
 /// A token is renewed this long before it expires, or after half of its lifetime if that is later.
 const RENEWAL_MARGIN: Duration = Duration::from_mins(1);
