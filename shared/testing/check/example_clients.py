@@ -2,7 +2,7 @@
 """Runs the scripts in deploy/demo/clients, and the commands in the client and adoption guides in shared/docs.
 
 Starts `controlplane up` on free ports in a temporary directory, and installs the scripts' dependencies there at the
-versions and hashes pinned here. The guides' `sh` blocks run in order in one shell. A `text` block lists lines that the
+versions and hashes pinned here. Each guide's `sh` blocks run in order in one shell. A `text` block lists lines that the
 preceding `sh` block must print, in order, with `…` as a wildcard. `shell` blocks are for the reader and are not run.
 Stops only the processes that it started. Exit code 0: all checks passed; 1: a check failed.
 """
@@ -40,9 +40,7 @@ from harness import (
 
 CLIENTS = ROOT / "deploy" / "demo" / "clients"
 GUIDES = ROOT / "shared" / "docs" / "guides"
-STAGES = [GUIDES / "adoption" / f"{name}.md" for name in ("observe", "advise", "gate", "execute")]
-# The pages in each list run in order in one shell.
-SESSIONS = [[GUIDES / "clients.md"], [GUIDES / "adoption.md", *STAGES]]
+PAGES = [GUIDES / "clients.md", GUIDES / "adoption.md"]
 
 
 class Check:
@@ -197,19 +195,19 @@ class Check:
         return str(json.loads(self.run(["controlplane", "--json", "intent", "submit", text]))["executionId"])
 
     def pages(self) -> None:
-        for number, session in enumerate(SESSIONS):
-            self.session(session, self.root / f"pages-{number}.log")
+        for page in PAGES:
+            self.run_page(page, self.root / f"{page.stem}.log")
 
-    def session(self, pages: list[Path], log: Path) -> None:
-        """Runs all pages in one shell, as a reader would. A marker separates each block's output."""
+    def run_page(self, page: Path, log: Path) -> None:
+        """Runs a page in one shell, as a reader would. A marker separates each block's output."""
         mark = secrets.token_hex(8)
-        blocks = [block for page in pages for block in blocks_of(page)]
+        blocks = blocks_of(page)
         script = "set -eu\n" + "".join(f"{commands}echo {mark}\n" for _, commands, _ in blocks)
         shell = self.processes.start(["bash", "-c", script], log, cwd=self.root, env=self.env)
         try:
             code = self.processes.wait(shell, WITHIN_S)
         except subprocess.TimeoutExpired:
-            raise Failed(f"the pages timed out after {WITHIN_S} s\n{log.read_text()}") from None
+            raise Failed(f"{page.name} timed out after {WITHIN_S} s\n{log.read_text()}") from None
         outputs = log.read_text().split(f"{mark}\n")
         for (place, commands, wanted), output in zip(blocks, outputs, strict=False):
             missing = missing_of(wanted, output)
