@@ -58,7 +58,7 @@ pub fn routes<Files: Embed + 'static>() -> Router {
         Some(file) => Ok(serve_file(file, &headers)),
         None => Err(HttpRejection::from(Problem::new(
             Code::NotFound,
-            "this projector was built without the console: build `services/console`, then rebuild the projector",
+            "this projector was built without the console: build `services/adapters/console`, then rebuild the projector",
         ))),
     };
     let asset = async |name: Result<Path<String>, PathRejection>, uri: Uri, headers: HeaderMap| {

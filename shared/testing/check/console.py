@@ -21,7 +21,7 @@ from pathlib import Path
 from dependencies import has_chromium, install_node
 from harness import DEBUG_BUILD, ROOT, Failed, Processes, environment, expect, node, run_parts
 
-CONSOLE = ROOT / "services" / "console"
+CONSOLE = ROOT / "services" / "adapters" / "console"
 # The console imports these generated types by relative path, so the copy keeps the repository layout.
 API_TYPES = ROOT / "shared" / "sdk" / "typescript" / "src" / "operations.ts"
 
@@ -94,7 +94,7 @@ class Check:
                  for path in (folder / "dist").rglob("*") if path.is_file()}  # fmt: skip
         _, other, missing = filecmp.cmpfiles(CONSOLE / "dist", self.copy / "dist", map(str, files), shallow=False)
         expect(not other + missing, f"`dist` is out of date with `src`: {', '.join(other + missing)}",
-               "run `npm run build` in services/console, and commit the result")  # fmt: skip
+               "run `npm run build` in services/adapters/console, and commit the result")  # fmt: skip
 
     def provider(self) -> Path:
         """Starts a local identity provider, and returns the configuration file that grants its user access."""

@@ -122,12 +122,12 @@ def end_to_end() -> list[Check]:
         return Check(Step(name, command, needs=("build", "broker", *needs)), "end-to-end", paths(*own, *patterns))
 
     chaos = ("shared/testing/chaos/*", "shared/runtime/journal/src/*", "shared/runtime/host/src/*")
-    agents = ("services/mcp/src/*", "services/bridge/src/*", "*/check/tools*", "*/check/approver.py", "*/sandbox.py")
+    agents = ("services/adapters/mcp/src/*", "services/adapters/bridge/src/*", "*/check/tools*", "*/check/approver.py", "*/sandbox.py")
     sdk = "shared/sdk/*"
-    local = "services/local/src/*"
+    local = "shared/tools/local/src/*"
     examples = "*/check/example_clients.py"
     return [
-        check("console", f"{CHECK}/console.py", "services/console/*", "shared/sdk/typescript/src/operations.ts",
+        check("console", f"{CHECK}/console.py", "services/adapters/console/*", "shared/sdk/typescript/src/operations.ts",
               "deploy/production/provider.py", needs=("chromium",)),
         check("chaos", "python3 shared/testing/chaos/chaos.py --short --seed 1", *chaos, "services/executor/src/*",
               needs=("postgres",)),
@@ -137,17 +137,17 @@ def end_to_end() -> list[Check]:
               "shared/tools/ops/src/*", "services/projector/src/backup.rs", needs=("seaweedfs",)),
         check("frameworks", f"{CHECK}/frameworks.py", *agents, sdk, "deploy/demo/local-tools/*"),
         check("accounts", f"{CHECK}/accounts.py", *agents, local, "shared/runtime/auth/src/*",
-              "services/console/src/*/accounts*", needs=("chromium",)),
-        check("tool-sign-in", f"{CHECK}/tool_sign_in.py", "services/bridge/src/*", "*/check/notes_server/*",
+              "services/adapters/console/src/*/accounts*", needs=("chromium",)),
+        check("tool-sign-in", f"{CHECK}/tool_sign_in.py", "services/adapters/bridge/src/*", "*/check/notes_server/*",
               "*/check/hosted_notes.py", "*/check/bridge_caller.py"),
         check("differential", f"{CHECK}/differential.py", *agents),
         check("rolling", "python3 shared/testing/chaos/rolling.py", *chaos, "deploy/ingress/*", "*/check/debian.py",
               "shared/runtime/edge/src/*"),
-        check("skill-projects", f"{CHECK}/skill_projects.py", sdk, examples, "services/local/src/skill_project*"),
+        check("skill-projects", f"{CHECK}/skill_projects.py", sdk, examples, "shared/tools/local/src/skill_project*"),
         check("tutorials", f"{CHECK}/manual.py tutorials", "shared/docs/start/*", examples,
-              "services/controlplane/src/*"),
-        check("project", f"{CHECK}/project_story.py", *agents, local, "services/project/src/*",
-              "services/controlplane/src/*"),
+              "shared/tools/controlplane/src/*"),
+        check("project", f"{CHECK}/project_story.py", *agents, local, "shared/tools/project/src/*",
+              "shared/tools/controlplane/src/*"),
         check("sdk", "python3 shared/sdk/check.py", sdk, "schemas/http/*", "deploy/sdk",
               "deploy/demo/clients/desk.json"),
         check("packages", f"{CHECK}/packages.py wheel archive chart", "deploy/packages/*", "deploy/production/*",
@@ -156,15 +156,15 @@ def end_to_end() -> list[Check]:
               "shared/docs/guides/adoption*", "shared/docs/guides/clients.md", "services/intake/src/*"),
         check("processes", f"{CHECK}/example_processes.py", "deploy/demo/processes/*", sdk, examples,
               "shared/docs/guides/processes.md", "shared/core/compiler/src/*"),
-        check("channels", f"{CHECK}/channel_stories.py", "*/check/channels/*", "services/channels/*", "*/channels.rs",
+        check("channels", f"{CHECK}/channel_stories.py", "*/check/channels/*", "services/adapters/channels/*", "*/channels.rs",
               "*/thread.rs", "shared/runtime/auth/src/slack.rs"),
         check("slack", f"{CHECK}/slack_approvals.py", "*/check/slack/*", "*/check/tools.py", "services/notifier/src/*",
               "services/intake/src/slack*"),
         check("hook", f"{CHECK}/hook.py", "*/check/coding_agents/*", "*/check/tools.py", "*/src/commands/hook*"),
-        check("recordings", "python3 -m unittest discover --start-directory services/bench/recordings",
-              "services/bench/recordings*", "*/check/tools.py", "*/src/commands/hook*", "shared/core/shell/*"),
+        check("recordings", "python3 -m unittest discover --start-directory shared/tools/bench/recordings",
+              "shared/tools/bench/recordings*", "*/check/tools.py", "*/src/commands/hook*", "shared/core/shell/*"),
         check("http-api", f"{CHECK}/tools.py", *agents),
-        check("costs", "python3 services/bench/costs.py", "services/bench/*", "services/*/src/*.rs",
+        check("costs", "python3 shared/tools/bench/costs.py", "shared/tools/bench/*", "services/*/src/*.rs",
               "shared/core/*", "shared/runtime/*"),
         check("demo", "target/debug/controlplane demo --once --all", "deploy/demo/*", local),
     ]  # fmt: skip

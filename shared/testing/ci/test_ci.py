@@ -135,7 +135,7 @@ class Selection(unittest.TestCase):
             nothing = changes.Change((), frozenset(), frozenset())
             for check in steps.checks(nothing):
                 check.is_affected(nothing)
-        self.assertIn("services/console/*", patterns)
+        self.assertIn("services/adapters/console/*", patterns)
         self.assertEqual([it for it in patterns if not any(fnmatchcase(file, it) for file in files)], [])
 
     def test_every_check_can_run_alone(self) -> None:

@@ -1,4 +1,4 @@
-//! Templates and titles. The simulation checks outcomes, and `controlplane_it` checks what each view shows.
+//! Templates and titles. The simulation checks outcomes, and the crate `system` checks what each view shows.
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 use contracts::{

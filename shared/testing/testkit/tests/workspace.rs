@@ -23,13 +23,13 @@ use serde_json::Value;
 const LAYERS: [&[&str]; 5] = [
     &["shared/core"],
     &["shared/runtime", "shared/worker"],
-    &["shared/tools"],
     &["services"],
+    &["shared/tools"],
     &["shared/testing"],
 ];
 
 /// The maximum number of crates in a chain of dependencies. The crates of a chain compile one after another.
-const CHAIN_CRATES_MAX: usize = 12;
+const CHAIN_CRATES_MAX: usize = 10;
 
 /// Dependencies that the layers allow, but that a crate may not have, even indirectly.
 const FORBIDDEN: [(&str, &[&str]); 3] = [
@@ -181,7 +181,7 @@ fn no_service_depends_on_another() {
 
 #[test]
 fn no_command_imports_another() {
-    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../services/controlplane/src");
+    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tools/controlplane/src");
     let commands = root.join("commands");
     let mut paths = vec![
         commands.clone(),

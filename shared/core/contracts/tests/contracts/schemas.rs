@@ -39,7 +39,7 @@ fn the_http_api_documents_match_the_committed_files() {
     assert_committed("http", documents);
 }
 
-/// The responses to these examples are tested against a running system in `controlplane_it`.
+/// The responses to these examples are tested against a running system in the crate `system`.
 #[test]
 fn every_example_input_matches_its_schema() {
     for name in OperationName::ALL {

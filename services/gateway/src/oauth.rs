@@ -1,0 +1,193 @@
+//! The OAuth 2.1 authorization server with which local users sign in to MCP clients.
+//!
+//! Its tokens work only at the MCP endpoint, which exchanges them for a [`Delegation`]. The services resolve that on
+//! every request, so a client follows changes to its user's roles and tokens.
+//!
+//! * [`registration`]: the names and redirect URIs of clients
+//! * [`request`]: validates an authorization request; [`consent`]: the user's decision; [`user`]: authenticates them
+//! * [`token`]: issues and revokes tokens; [`sign_ins`]: what they stand for; [`listing`]: a user's clients
+//! * [`expiring`]: short-lived state; [`error`]: error responses
+//!
+//! By design, there are no client secrets, passwords or ID tokens, and consent is never remembered.
+
+pub mod consent;
+mod error;
+mod expiring;
+mod listing;
+mod registration;
+mod request;
+mod sign_ins;
+mod token;
+mod user;
+
+use std::{
+    fs,
+    path::{Path, PathBuf},
+    sync::Arc,
+};
+
+use anyhow::Context as _;
+use auth::{
+    identity::{Providers, mcp::AuthorizationServers},
+    principals::clients::Delegation,
+    seal::Seal,
+    secret::Secret,
+};
+use axum::{
+    Json, Router,
+    extract::State,
+    http::{HeaderMap, HeaderValue, header::CACHE_CONTROL},
+    middleware::map_response,
+    response::Response,
+    routing::{delete, get, post},
+};
+use client::{api::TokenClient, failure::Failure};
+use contracts::{canonical::Digest, time::Timestamp};
+use edge::{
+    config::names,
+    http::mcp::{Issuer, address::Address, public_cors},
+};
+use host::clock::{Ambient as _, System};
+use serde_json::{Value, json};
+use tokio_util::sync::CancellationToken;
+
+use self::{expiring::Expiring, sign_ins::SignIns};
+
+/// The authorization endpoint, which is a page of the console.
+pub(super) const AUTHORIZE: &str = "/oauth/authorize";
+const TOKEN: &str = "/oauth/token";
+const REGISTER: &str = "/oauth/register";
+const REVOKE: &str = "/oauth/revoke";
+
+/// The only scope. Other requested scopes are ignored (RFC 6749, section 3.3).
+const SCOPE: &str = "mcp";
+
+pub struct Settings {
+    /// The file with the key of sessions, which the services share.
+    pub session_key: PathBuf,
+    /// The file in which the clients' sign-ins are stored.
+    pub sign_ins: PathBuf,
+    /// How long a call at the MCP endpoint can wait for its result.
+    pub call_wait_ms_max: u64,
+}
+
+pub struct Server {
+    call_wait_ms_max: u64,
+    api: TokenClient,
+    address: Address,
+    seal: Seal,
+    providers: Option<Providers>,
+    /// The open consent pages, by the code that they display.
+    prompts: Expiring<consent::Prompt>,
+    codes: Expiring<token::CodeGrant>,
+    sign_ins: SignIns,
+}
+
+impl Server {
+    pub fn open(settings: Settings, api: TokenClient, address: Address) -> Result<Self, Failure> {
+        let key =
+            fs::read_to_string(settings.session_key).context("cannot read the session key")?;
+        #[expect(
+            clippy::disallowed_methods,
+            reason = "the services inherit this setting"
+        )]
+        let providers =
+            std::env::var_os(names::IDENTITY_PROVIDERS_FILE).filter(|it| !it.is_empty());
+        let providers = providers.map(|file| Providers::load(Path::new(&file), None));
+        Ok(Self {
+            call_wait_ms_max: settings.call_wait_ms_max,
+            api,
+            address,
+            seal: Seal::parse(&Secret::new(&key)).map_err(anyhow::Error::new)?,
+            providers: providers.transpose().map_err(anyhow::Error::new)?,
+            prompts: Expiring::new(),
+            codes: Expiring::new(),
+            sign_ins: SignIns::open(settings.sign_ins)?,
+        })
+    }
+
+    pub fn routes(self: Arc<Self>, stop: CancellationToken) -> Router {
+        let for_clients = Router::new()
+            .route("/.well-known/oauth-authorization-server", get(metadata))
+            .route(REGISTER, post(registration::register))
+            .route(TOKEN, post(token::issue))
+            .route(REVOKE, post(token::revoke))
+            .layer(public_cors());
+        Router::new()
+            .route("/oauth/clients", get(listing::list))
+            .route("/oauth/clients/{id}", delete(listing::sign_out))
+            .merge(consent::routes(stop))
+            .merge(for_clients)
+            .layer(map_response(async |mut response: Response| {
+                response
+                    .headers_mut()
+                    .insert(CACHE_CONTROL, HeaderValue::from_static("no-store"));
+                response
+            }))
+            .with_state(self)
+    }
+
+    /// Returns an API token for a client of the user with this credential.
+    fn delegate(&self, credential: Digest, client: &str, expires_at: Timestamp) -> String {
+        let delegation = Delegation {
+            credential,
+            client: client.to_owned(),
+            expires_at,
+        };
+        let token = delegation.token(&self.seal, System.random_bytes());
+        token.unwrap_or_else(|| unreachable!("a delegation is serializable"))
+    }
+
+    /// Returns the grants that a client of this credential has now, or `None` if it is not a user's valid credential.
+    async fn client_grants(&self, credential: Digest) -> Result<Option<Vec<String>>, Failure> {
+        let expires_at = System.now().plus_ms(token::ACCESS_LIFETIME_MS);
+        let api = self
+            .api
+            .with_token(&self.delegate(credential, "", expires_at));
+        match api.current_principal().await {
+            Ok(client) => Ok(Some(client.grants)),
+            Err(failure) if failure.status() == Some(401) => Ok(None),
+            Err(failure) => Err(failure),
+        }
+    }
+}
+
+impl Issuer for Server {
+    fn servers(&self, headers: &HeaderMap) -> AuthorizationServers {
+        let external = self
+            .providers
+            .as_ref()
+            .map(Providers::authorization_servers);
+        external
+            .filter(|it| !it.issuers.is_empty())
+            .unwrap_or_else(|| AuthorizationServers {
+                issuers: vec![self.address.console(headers)],
+                scopes: vec![SCOPE.to_owned()],
+            })
+    }
+
+    fn api_token(&self, token: &str, path: &str) -> Result<String, &'static str> {
+        token::exchange(self, token, path)
+    }
+}
+
+/// Describes the server (RFC 8414).
+async fn metadata(State(server): State<Arc<Server>>, headers: HeaderMap) -> Json<Value> {
+    let issuer = server.address.console(&headers);
+    Json(json!({
+        "issuer": issuer,
+        "authorization_endpoint": format!("{issuer}{AUTHORIZE}"),
+        "token_endpoint": format!("{issuer}{TOKEN}"),
+        "registration_endpoint": format!("{issuer}{REGISTER}"),
+        "revocation_endpoint": format!("{issuer}{REVOKE}"),
+        "scopes_supported": [SCOPE],
+        "response_types_supported": ["code"],
+        "response_modes_supported": ["query"],
+        "grant_types_supported": ["authorization_code", "refresh_token"],
+        "code_challenge_methods_supported": ["S256"],
+        "token_endpoint_auth_methods_supported": ["none"],
+        "revocation_endpoint_auth_methods_supported": ["none"],
+        "authorization_response_iss_parameter_supported": true,
+        "client_id_metadata_document_supported": true,
+    }))
+}

@@ -1,0 +1,12 @@
+//! MCP clients: their calls, plans and sign-in.
+
+pub mod batches;
+pub mod budgets;
+pub mod calls;
+pub mod client_sign_in;
+pub mod plans;
+pub mod rate_limits;
+pub mod submit_and_wait;
+pub mod typos;
+pub mod values;
+pub mod versions;

@@ -1,0 +1,4 @@
+//! Plans that a model drafts.
+
+pub mod authority;
+pub mod drafting;

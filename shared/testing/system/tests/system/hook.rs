@@ -1,0 +1,4 @@
+//! The hook of coding agents.
+
+pub mod enrollment;
+pub mod events;

@@ -1,0 +1,9 @@
+//! `hook`, with events in the formats that the agents document. `shared/testing/check/hook.py` runs the real agents.
+
+mod agent;
+mod confirmations;
+mod formats;
+mod offline;
+mod presets;
+mod report;
+mod sessions;

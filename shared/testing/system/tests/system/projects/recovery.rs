@@ -1,0 +1,106 @@
+//! A project across erasures, restores and outages of the storage.
+
+use std::fs;
+
+use super::{Shop, call};
+use crate::{
+    storage::{
+        backups::{finish_review, restore},
+        erasure::{erase, stop_when_idle},
+    },
+    world::{World, directory},
+};
+
+#[tokio::test]
+async fn an_erased_schedule_does_not_block_edits() {
+    const DENIAL: &str = "rules: [{ deny: shop/list }]\n";
+    let schedule =
+        "schedules:\n  leap: { cron: '0 0 29 2 *', call: shop/order, with: { note: C-1042 } }\n";
+    let shop = Shop::new(schedule);
+    let mut world = shop.up().await;
+    world.ask(&["schedule", "disable", "leap"]);
+    stop_when_idle(&world).await;
+    erase(&world, &["--containing", "C-1042"])
+        .exits(0)
+        .stdout_has("1 schedule");
+
+    for rest in [schedule, DENIAL] {
+        shop.write(rest);
+        world
+            .again_with(&["--project", &shop.file(), "--yes"])
+            .await;
+        assert_eq!(world.ask(&["status"])["project"]["state"], "applied");
+        world.stop().await;
+    }
+}
+
+#[tokio::test]
+async fn only_an_edit_needs_a_confirmation_after_a_restore_in_another_directory() {
+    let rules = |folder: &str| {
+        format!("rules: [{{ allow: shop/drop, when: {{ note: {{ under: {folder} }} }} }}]\n")
+    };
+    let mut shop = Shop::new(&rules("./notes"));
+    let place = directory();
+    let storage = place.path().join("storage");
+    let mut world = World::up_with(&[
+        "--project",
+        &shop.file(),
+        "--storage",
+        storage.to_str().unwrap(),
+    ])
+    .await;
+
+    let unmounted = place.path().join("unmounted");
+    fs::rename(&storage, &unmounted).unwrap();
+    world
+        .type_in(&["hold", "place", "--skill", "core.wait"])
+        .exits(0)
+        .stderr_has("not backed up yet");
+    world.process().line("the backup has stalled").await;
+    world.stop().await;
+    // The services may have created directories in its place.
+    let _ = fs::remove_dir_all(&storage);
+    fs::rename(&unmounted, &storage).unwrap();
+    world.again_with(&["--project", &shop.file()]).await;
+    world.stop().await;
+
+    let elsewhere = directory();
+    fs::rename(shop.files.path(), elsewhere.path()).unwrap();
+    shop.files = elsewhere;
+    fs::remove_dir_all(world.data()).unwrap();
+    restore(&storage, &world.data(), &[]).exits(0);
+    shop.write(&rules("./other"));
+    world.again_with(&["--project", &shop.file()]).await;
+    world.process().line("may be an old copy").await;
+    world.process().line("restart with `up --yes`").await;
+    world.type_in(&["doctor"]).stdout_has("hold lift --restore");
+
+    shop.write(&rules("./notes"));
+    world.process().line("the edit is applied").await;
+    finish_review(&world);
+    let note = shop.files.path().join("notes/a");
+    assert_eq!(
+        call(&world, "drop", note.to_str().unwrap()).await["outcome"],
+        "done"
+    );
+}
+
+#[tokio::test]
+async fn commands_for_an_incident_know_the_users_of_the_project() {
+    let shop = Shop::new("agents: [support]\n");
+    let world = shop.up().await;
+    for (actor, is_typo) in [("support", false), ("suport", true)] {
+        let held = world.type_in(&["hold", "place", "--actor", actor]);
+        assert_eq!(held.exits(0).err.contains("spelling"), is_typo);
+    }
+    world
+        .type_in(&["user", "revoke", "suport"])
+        .exits(1)
+        .stderr_has("support");
+    world.ask(&["user", "revoke", "support"]);
+    world
+        .type_in(&["user", "revoke", "support"])
+        .exits(0)
+        .stdout_has("already revoked");
+    assert!(!world.type_in(&["doctor"]).out.contains("user rotate"));
+}

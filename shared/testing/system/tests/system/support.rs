@@ -1,0 +1,5 @@
+//! Fixtures that several areas share.
+
+pub mod agent;
+pub mod stage;
+pub mod transports;

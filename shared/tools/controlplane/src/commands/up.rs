@@ -1,0 +1,197 @@
+//! `up`: runs a complete control plane on this machine.
+
+use std::path::{Path, PathBuf};
+
+use client::{
+    context::{AGENT_HOST, DEFAULT_FILE, DESKTOP_AGENT, HOOK_FILE},
+    failure::Failure,
+};
+use local::up::{
+    LocalControlPlane,
+    args::Args,
+    child::Children,
+    connections::Connections,
+    directory::Directory,
+    identities::MCP_CLIENT,
+    project::{Reloader, Startup},
+    shut_down, start,
+    storage::until_fenced,
+};
+use project::{
+    clients::{Draft, configuration::Configuration},
+    plan::Plan,
+    source::Source,
+};
+use serde_json::{Map, json};
+use terminal::{
+    screen::{Screen, shell_quote},
+    session::GlobalArgs,
+    stop::Stop,
+};
+
+use crate::output::rules;
+
+pub async fn run(mut args: Args, global: &GlobalArgs) -> Result<(), Failure> {
+    let screen = global.screen();
+    if let Some(data) = enrolled_directory(&args, global) {
+        let text = "starting the control plane that your coding agents use; for another, pass `--data DIR`";
+        screen.note("data", text);
+        args.data = data;
+    }
+    let stop = Stop::on_signals()?;
+    let startup = stop
+        .run_until_stopped(Box::pin(Startup::check(&args, screen)))
+        .await?;
+    let directory = Directory::open(&args.data)?;
+    startup.prepare(&directory)?;
+    let mut children = Children::new(screen, stop.force_token());
+    let result = async {
+        let plane = stop
+            .run_until_stopped(Box::pin(start(&directory, &args, screen, &mut children)))
+            .await?;
+        let mut reloader = Reloader::new(&startup, &directory, &plane, &children)?;
+        let mut connections = Connections::new(&directory, &plane, &children)?;
+        let reader = ops::log::reader_options(&plane.context)?;
+        let serving = async {
+            let plan = Box::pin(reloader.start(startup)).await;
+            for warning in reloader
+                .file()
+                .and_then(|it| bypassing_clients(it, global))
+                .unwrap_or_default()
+            {
+                screen.note("warning", &warning);
+            }
+            print_summary(
+                &directory,
+                &plane,
+                reloader.file().is_some(),
+                plan.as_ref(),
+                global,
+            );
+            Box::pin(reloader.run()).await
+        };
+        let result = tokio::select! {
+            () = stop.wait() => Ok(()),
+            never = Box::pin(serving) => match never {},
+            fenced = Box::pin(until_fenced(&reader, &children)) => Err(fenced),
+            never = Box::pin(connections.run()) => match never {},
+        };
+        tokio::join!(reloader.stop(), connections.stop());
+        result
+    }
+    .await;
+    shut_down(&directory, screen, children).await;
+    result
+}
+
+fn print_summary(
+    directory: &Directory,
+    plane: &LocalControlPlane,
+    has_project: bool,
+    plan: Option<&Plan>,
+    global: &GlobalArgs,
+) {
+    let screen = global.screen();
+    let context = &plane.context;
+    let metrics = plane.metrics.iter();
+    let report = json!({
+        "topic": "up",
+        "context": directory.context(),
+        "url": context.url,
+        "signIn": plane.sign_in,
+        "natsUrl": context.nats_url,
+        "metrics": metrics
+            .map(|(service, url)| (service.to_string(), json!(url)))
+            .collect::<Map<_, _>>(),
+        "workspace": context.workspace,
+        "identities": context.identities.values().map(|identity| &identity.id).collect::<std::collections::BTreeSet<_>>(),
+    });
+    let command_prefix = global.command_prefix_for(&directory.context());
+    screen.print_result(&report, || {
+        if has_project {
+            return project_summary(screen, plane, plan, &command_prefix);
+        }
+        let submit = format!(
+            "{command_prefix} intent submit \"Say hello\" --draft {} --watch",
+            shell_quote(&directory.example().to_string_lossy())
+        );
+        let optional = [
+            (DESKTOP_AGENT, "is for MCP clients, and can reach only its own work"),
+            (MCP_CLIENT, "is `submitter`, which `mcp` uses in this directory unless you pass `--as`"),
+            (AGENT_HOST, "opens tasks for agents"),
+        ];
+        let present = optional.iter().filter(|(name, _)| context.identities.contains_key(*name));
+        let agent = present.map(|(name, what)| format!("  {name:<14} {what}\n")).collect::<Vec<_>>().concat();
+        format!(
+            "\n{up}\n  {url}\n  {link}  (one-time link that signs your browser in as the approver)\n  \
+             {url}/mcp  (Model Context Protocol endpoint for agents)\n  metrics of each service: see \
+             {targets}\n\nWorkspace `{workspace}` has these identities (their tokens are in {context}):\n  \
+             submitter      submits intents\n  approver       approves or rejects requests\n  \
+             admin          manages skills, policies and users\n{agent}\nTo add tools, agents and rules in the console:\n  \
+             {command_prefix} open --as admin\n\nTo try a request, in another terminal:\n  {submit}\n  \
+             {command_prefix} execution list\n\nPress Ctrl-C to stop.",
+            up = screen.success("The control plane is up."),
+            url = context.url,
+            link = plane.sign_in.as_deref().unwrap_or_default(),
+            targets = directory.targets().display(),
+            workspace = context.workspace,
+            context = directory.context().display(),
+        )
+    });
+}
+
+/// Describes the MCP clients that still start one of the project's servers themselves.
+fn bypassing_clients(file: &Path, global: &GlobalArgs) -> Option<Vec<String>> {
+    let root = file.with_file_name(".").canonicalize().ok()?;
+    let configurations = Configuration::find(&root, global.home()).ok()?;
+    let mut draft = Draft::of(&configurations, &root);
+    draft.keep_only(&Source::read(file).and_then(|it| it.parse()).ok()?);
+    let bypassing = configurations
+        .iter()
+        .zip(&draft.converted)
+        .filter(|it| !it.1.is_empty());
+    let describe = |(client, names): (&Configuration, &Vec<String>)| {
+        format!(
+            "{} uses {} without the control plane: run `controlplane init`",
+            client.path.display(),
+            names.join(", ")
+        )
+    };
+    Some(bypassing.map(describe).collect())
+}
+
+/// `plan` is absent if the project file has not been applied.
+fn project_summary(
+    screen: Screen,
+    plane: &LocalControlPlane,
+    plan: Option<&Plan>,
+    command_prefix: &str,
+) -> String {
+    let mut parts = Vec::new();
+    if let Some(plan) = plan {
+        parts.push(rules::render(screen, &plan.rows));
+        let trial = contracts::wording::trial_warning(&plan.bundle.trial);
+        parts.extend(trial.map(|it| screen.waiting(&format!("warning: {it}"))));
+    }
+    parts.push(format!(
+        "{up}\n  {link}  (opens the console, once)\n  {url}/mcp  (for MCP clients)\n\nIn another terminal:\n  \
+         {command_prefix} status     what is waiting\n  {command_prefix} approve    decide\n  \
+         {command_prefix} log        what was called\n\nEdits of the project file apply when you save it. Press Ctrl-C to stop.",
+        up = screen.success("The control plane is up."),
+        link = plane.sign_in.as_ref().unwrap_or(&plane.context.url),
+        url = plane.context.url,
+    ));
+    format!("\n{}", parts.join("\n\n"))
+}
+
+/// Returns the data directory that the user has enrolled with, if `up` would otherwise create an empty control plane.
+fn enrolled_directory(args: &Args, global: &GlobalArgs) -> Option<PathBuf> {
+    let is_unspecified = Path::new(DEFAULT_FILE).parent() == Some(&args.data)
+        && !args.data.exists()
+        && args.project.is_none()
+        && args.nats_url.is_none()
+        && !Path::new(project::FILE_NAME).exists();
+    let file = global.context_store().ok()?.enrollment().read_link().ok()?;
+    let data = file.parent()?;
+    (is_unspecified && file.ends_with(HOOK_FILE) && data.is_dir()).then(|| data.to_owned())
+}

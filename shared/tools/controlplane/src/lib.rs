@@ -1,0 +1,20 @@
+//! The `controlplane` CLI: argument parsing and output. The work is done by `client`, `ops`, `audit`, `local`,
+//! `bench` and the adapters.
+//!
+//! * [`commands`]: one module per command. No command imports another.
+//! * [`arguments`]: arguments that several commands share
+//! * [`bundle_files`], [`manifests`], [`offline_files`]: the files that several commands read or write
+//! * [`base_version`]: the version that exported files are based on
+//! * `help`: the list of commands; `prefixes`: shortened execution IDs
+//! * [`output`]: output that several commands share; `subject_search`: the data about a person
+
+pub mod arguments;
+pub mod base_version;
+pub mod bundle_files;
+pub mod commands;
+mod help;
+pub mod manifests;
+pub mod offline_files;
+pub mod output;
+mod prefixes;
+mod subject_search;

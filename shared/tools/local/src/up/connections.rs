@@ -1,0 +1,226 @@
+//! Hosts the tools that an administrator connects through the gateway. Like the tools of a project, they are signed
+//! with the development key and served by a bridge each.
+
+use std::{convert::Infallible, fs};
+
+use anyhow::Context as _;
+use bridge::file::{BridgeFile, Remote, Setting};
+use client::{
+    api::{Api, ApiTransport},
+    failure::Failure,
+};
+use contracts::{
+    bundle::DEVELOPMENT,
+    ids::SkillKey,
+    operations::skill::SkillStatus,
+    position::Positions,
+    problem::{Code, Problem},
+    registry::{OperationName, Role},
+};
+use gateway::connections::{
+    Request, Summary,
+    caller::{Caller, Rejection},
+    discovery::{Discovered, invalid},
+};
+use project::{
+    record::Record,
+    tools::skills::Server,
+    workspace::{Location, Workspace},
+};
+use serde_json::json;
+use skills::signature::Validity;
+use tokio::sync::mpsc;
+
+use super::{
+    LocalControlPlane,
+    child::Children,
+    directory::{Directory, make_private},
+    servers::Servers,
+};
+
+/// Each connection is a process.
+const CONNECTIONS_MAX: usize = 50;
+
+/// Owns the bridges.
+pub struct Connections<'a> {
+    directory: &'a Directory,
+    admin: Api,
+    servers: Servers<'a>,
+    requests: mpsc::Receiver<Request>,
+    /// The log position of the last change.
+    position: Option<Positions>,
+}
+
+impl<'a> Connections<'a> {
+    pub fn new(
+        directory: &'a Directory,
+        plane: &LocalControlPlane,
+        children: &Children,
+    ) -> Result<Self, Failure> {
+        make_private(&directory.connections())?;
+        let requests = plane.connections.attach();
+        Ok(Self {
+            directory,
+            admin: Api::new(&plane.context, Role::Admin.as_str(), ApiTransport::Http)?,
+            servers: Servers::of_connections(directory, children.new_group()),
+            requests,
+            position: None,
+        })
+    }
+
+    pub async fn run(&mut self) -> Infallible {
+        self.servers.start_saved().await;
+        // A reply fails only if the client has disconnected.
+        while let Some(request) = self.requests.recv().await {
+            match request {
+                Request::List(reply) => drop(reply.send(self.list())),
+                Request::Add(found, caller, reply) => {
+                    drop(reply.send(self.add(*found, &caller).await));
+                }
+                Request::Remove(name, caller, reply) => {
+                    drop(reply.send(self.remove(name, &caller).await));
+                }
+                Request::Release(names, reply) => {
+                    if let Err(failure) = self.forget(&names).await {
+                        self.servers.screen().failure(&failure);
+                    }
+                    let _ = reply.send(());
+                }
+            }
+        }
+        std::future::pending().await
+    }
+
+    pub async fn stop(self) {
+        self.servers.stop().await;
+    }
+
+    fn bridge(&self, name: &SkillKey) -> Option<&BridgeFile> {
+        match self.servers.saved().get(name)? {
+            Server::Bridge(file) => Some(file),
+            Server::Functions(_) => None,
+        }
+    }
+
+    fn list(&self) -> Vec<Summary> {
+        let summary = |name: &SkillKey| {
+            let file = self.bridge(name)?;
+            let url: reqwest::Url = remote(file)?.url.parse().ok()?;
+            Some(Summary {
+                name: name.clone(),
+                origin: url.origin().ascii_serialization(),
+                skills: file.skills.iter().map(|it| it.key.clone()).collect(),
+            })
+        };
+        self.servers.saved().keys().filter_map(summary).collect()
+    }
+
+    async fn workspace(&self) -> Result<Workspace, Failure> {
+        Workspace::fetch(&self.admin, Location::Local, self.position.clone()).await
+    }
+
+    async fn add(
+        &mut self,
+        found: Discovered,
+        caller: &Caller,
+    ) -> Result<Option<Positions>, Rejection> {
+        self.require_unused(&found).await?;
+        let key = self.directory.keys().join(format!("{DEVELOPMENT}.pem"));
+        for (index, manifest) in found.manifests.iter().enumerate() {
+            let signed = ops::keys::sign_manifest(manifest, &key, Validity::default())?;
+            let input = json!({
+                "skillKey": signed.skill.key, "version": signed.skill.version,
+                "artifactDigest": signed.artifact.digest, "manifest": signed,
+            });
+            match caller.command(OperationName::SkillInstall, &input).await {
+                Ok(position) => self.position = position,
+                // The earlier parts of a large API are installed, so they must be served and be removable.
+                Err(rejection) if index > 0 => {
+                    self.serve(found).await?;
+                    return Err(rejection);
+                }
+                Err(rejection) => return Err(rejection),
+            }
+        }
+        self.serve(found).await?;
+        Ok(self.position.clone())
+    }
+
+    async fn require_unused(&self, found: &Discovered) -> Result<(), Rejection> {
+        let name = &found.name;
+        if self.servers.saved().len() >= CONNECTIONS_MAX {
+            let message = format!("there are already {CONNECTIONS_MAX} connections: remove one");
+            return Err(invalid("name", message).into());
+        }
+        let workspace = self.workspace().await?;
+        let is_own = |key: &SkillKey| found.bridge.skills.iter().any(|it| it.key == *key);
+        let mut skills = workspace.skills.iter();
+        if self.servers.saved().contains_key(name)
+            || Record::of(&workspace.bundle).skills().any(is_own)
+            || skills.any(|it| it.status == SkillStatus::Installed && is_own(&it.skill_key))
+        {
+            let message = format!("a tool named `{name}` already exists: choose another name");
+            return Err(invalid("name", message).into());
+        }
+        Ok(())
+    }
+
+    async fn serve(&mut self, found: Discovered) -> Result<(), Failure> {
+        let mut servers = self.servers.saved().clone();
+        servers.insert(found.name, Server::Bridge(found.bridge));
+        self.servers.save(&servers)?;
+        if let Some(secret) = found.secret {
+            secret.keep().context("cannot save the credential")?;
+        }
+        self.servers.start_saved().await;
+        Ok(())
+    }
+
+    async fn remove(
+        &mut self,
+        name: SkillKey,
+        caller: &Caller,
+    ) -> Result<Option<Positions>, Rejection> {
+        let Some(file) = self.bridge(&name).cloned() else {
+            let detail = format!("there is no connection `{name}`");
+            return Err(Problem::new(Code::NotFound, detail).into());
+        };
+        let workspace = self.workspace().await?;
+        for skill in &file.skills {
+            let is_installed = workspace.skills.iter().any(|it| {
+                (&it.skill_key, &it.version, it.status)
+                    == (&skill.key, &skill.version, SkillStatus::Installed)
+            });
+            if is_installed {
+                let input = json!({
+                    "skillKey": skill.key, "version": skill.version, "disabledBy": caller.principal.id,
+                    "reason": "its connection was removed",
+                });
+                self.position = caller.command(OperationName::SkillDisable, &input).await?;
+            }
+        }
+        self.forget(&[name]).await?;
+        Ok(self.position.clone())
+    }
+
+    /// Stops the bridges, and deletes their credentials.
+    async fn forget(&mut self, names: &[SkillKey]) -> Result<(), Failure> {
+        let remotes = names.iter().filter_map(|it| remote(self.bridge(it)?));
+        let secrets: Vec<_> = remotes.flat_map(|it| it.headers.clone()).collect();
+        let mut servers = self.servers.saved().clone();
+        servers.retain(|name, _| !names.contains(name));
+        self.servers.stop_replaced(&servers).await;
+        self.servers.save(&servers)?;
+        for (_, setting) in secrets {
+            if let Setting::File(secret) = setting {
+                fs::remove_file(&secret.file).context("cannot delete a credential")?;
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Returns the server of a connection. All of its skills have the same one.
+fn remote(file: &BridgeFile) -> Option<&Remote> {
+    file.skills.first()?.tools.remote()
+}

@@ -1,0 +1,547 @@
+//! The data directory of one control plane. It is private to its owner and used by one process at a time.
+
+use std::{
+    ffi::OsStr,
+    fs::{self, DirBuilder, File, TryLockError},
+    io::{self, ErrorKind, Read as _, Seek as _, Write as _},
+    os::unix::fs::{
+        DirBuilderExt as _, MetadataExt as _, OpenOptionsExt as _, PermissionsExt as _,
+    },
+    path::{Path, PathBuf},
+};
+
+use anyhow::Context as _;
+use client::{
+    context::{CREDENTIALS, Context},
+    failure::Failure,
+    secrets::{read_json, write_private_json},
+};
+use contracts::ids::WorkspaceId;
+use journal::layout::StreamCount;
+use ops::{install::DurabilityLevel, users::Passwords};
+use serde::{Deserialize, Serialize};
+
+use super::{args::Args, disk, erasure_schedule};
+
+/// An example plan. It uses `echo`, which is built into every executor.
+const EXAMPLE: &str = r#"{
+  "steps": [
+    { "id": "hello", "uses": "core.echo/echo", "with": { "message": "hello" } }
+  ]
+}
+"#;
+
+/// The broker's store.
+pub(super) const STORE: &str = "broker/data";
+
+const LOCK: &str = "lock";
+pub(super) const CONNECTIONS: &str = "connections";
+pub(super) const PROJECT: &str = "project";
+pub(super) const RUN: &str = "run";
+const SECRETS: &str = "secrets";
+const SETTINGS: &str = "settings.json";
+pub(super) const STORAGE: &str = "storage";
+
+/// The extension of the sockets in [`RUN`].
+pub(super) const SOCKET: &str = "socket";
+
+/// The directory format version. Increment it for any change that older releases would misread. Only a directory
+/// with an encrypted store has format 2, because an older release would delete that store.
+const FORMAT: u32 = 2;
+
+/// The principals file that the services read.
+pub const PRINCIPALS: &str = "principals.json";
+
+/// Files that an interrupted first start may leave before the settings are written.
+const BEFORE_SETTINGS: [&str; 10] = [
+    LOCK,
+    PROJECT,
+    SECRETS,
+    "keys",
+    "logs",
+    "broker",
+    RUN,
+    "examples",
+    ".gitignore",
+    "settings.part",
+];
+
+/// The data directory, locked while a process uses it.
+pub struct Directory {
+    root: PathBuf,
+    /// The lock file. The lock is released when the file is closed, however the process exits.
+    _lock: File,
+}
+
+/// Settings that persist across restarts.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Settings {
+    pub workspace: WorkspaceId,
+    pub streams: u8,
+    pub durability: DurabilityLevel,
+    /// The entry points granted to the worker's broker user. That user may serve every skill in the workspace, but
+    /// an older version started in this directory needs the list.
+    pub serves: Vec<String>,
+    /// True if stored events are republished.
+    #[serde(default)]
+    pub republish: bool,
+    /// The notification destinations file. If absent, no notifier runs.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub notices: Option<PathBuf>,
+    /// The file that enables votes from Slack.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub slack: Option<PathBuf>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub bridges: Vec<PathBuf>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub drafter: Option<PathBuf>,
+    /// The schedule of erasure runs, unless it is the default.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub erase_at: Option<String>,
+    /// See [`FORMAT`]. Missing in directories written by the first version.
+    #[serde(default = "first_format")]
+    format: u32,
+}
+
+fn first_format() -> u32 {
+    1
+}
+
+impl Drop for Directory {
+    /// Some tools cannot copy a directory that contains a socket.
+    fn drop(&mut self) {
+        let _ = self.clear_run(&[SOCKET]);
+    }
+}
+
+impl Directory {
+    pub fn open(path: &Path) -> Result<Self, Failure> {
+        let prepared = Self::prepare(path);
+        // `Failure::Other` is a file system error here, so suggest another directory.
+        if let Err(Failure::Other(error)) = prepared {
+            let message = format!("{error:#}\nspecify a writable directory with `--data`");
+            return Err(Failure::Unsuccessful(message));
+        }
+        prepared
+    }
+
+    /// Removes the files in [`RUN`] that have one of these extensions.
+    fn clear_run(&self, extensions: &[&str]) -> io::Result<()> {
+        for entry in fs::read_dir(self.run())? {
+            let path = entry?.path();
+            let extension = path.extension().and_then(OsStr::to_str);
+            if extension.is_some_and(|it| extensions.contains(&it)) {
+                fs::remove_file(path)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns whether a process is using the directory.
+    pub fn is_in_use(path: &Path) -> bool {
+        File::open(path.join(LOCK))
+            .is_ok_and(|it| matches!(it.try_lock(), Err(TryLockError::WouldBlock)))
+    }
+
+    fn prepare(path: &Path) -> Result<Self, Failure> {
+        make_private(path)?;
+        let root = path
+            .canonicalize()
+            .with_context(|| format!("cannot use `{}`", path.display()))?;
+        check_usable(&root)?;
+        if let Some(problem) = disk::shortage(&root) {
+            let message = format!("{problem}: free up space and run the command again");
+            return Err(Failure::Unsuccessful(message));
+        }
+        let lock = lock(&root.join(LOCK))?;
+        let directory = Self { root, _lock: lock };
+        for subdirectory in [
+            directory.secrets(),
+            directory.keys(),
+            directory.logs(),
+            directory.broker(),
+            directory.run(),
+            directory.examples(),
+        ] {
+            make_private(&subdirectory)?;
+        }
+        // Stale addresses from an earlier run would be mistaken for this run's.
+        directory
+            .clear_run(&["address", "ports", SOCKET])
+            .context("cannot clear `run`")?;
+        fs::write(directory.example(), EXAMPLE).context("cannot write the example file")?;
+        // Add a `.gitignore`, because the directory contains secrets and may be inside a Git checkout.
+        let written = match File::create_new(directory.root.join(".gitignore")) {
+            Err(error) if error.kind() == ErrorKind::AlreadyExists => Ok(()),
+            created => created.and_then(|mut file| file.write_all(b"*\n")),
+        };
+        written.context("cannot write `.gitignore`")?;
+        Ok(directory)
+    }
+
+    pub fn root(&self) -> &Path {
+        &self.root
+    }
+
+    /// Returns the directory of broker passwords.
+    pub fn secrets(&self) -> PathBuf {
+        self.root.join(SECRETS)
+    }
+
+    /// Returns the path of the key that signs log checkpoints.
+    pub fn checkpoint_key(&self) -> PathBuf {
+        self.secrets().join("checkpoints.pem")
+    }
+
+    /// Returns the path of the file that lists the MCP clients that users have signed in to.
+    pub fn client_sign_ins(&self) -> PathBuf {
+        self.secrets().join("client-sign-ins.json")
+    }
+
+    /// Returns the path of the key that protects browser sessions.
+    pub fn session_key(&self) -> PathBuf {
+        self.secrets().join("sessions.key")
+    }
+
+    /// Returns the directory of publishers' private keys.
+    pub fn keys(&self) -> PathBuf {
+        self.root.join("keys")
+    }
+
+    pub fn logs(&self) -> PathBuf {
+        self.root.join("logs")
+    }
+
+    pub fn log(&self, child: &str) -> PathBuf {
+        self.logs().join(format!("{child}.log"))
+    }
+
+    /// Returns the directory of the broker's configuration and streams.
+    pub fn broker(&self) -> PathBuf {
+        self.root.join("broker")
+    }
+
+    /// Returns the default location of the archive and the continuous backup.
+    pub fn storage(&self) -> PathBuf {
+        self.root.join(STORAGE)
+    }
+
+    /// Returns the directory where children write their addresses.
+    pub fn run(&self) -> PathBuf {
+        self.root.join(RUN)
+    }
+
+    /// Returns the path of the Prometheus targets file.
+    pub fn targets(&self) -> PathBuf {
+        self.run().join("prometheus.json")
+    }
+
+    pub fn principals(&self) -> PathBuf {
+        self.root.join(PRINCIPALS)
+    }
+
+    pub fn credentials(&self) -> PathBuf {
+        self.root.join(CREDENTIALS)
+    }
+
+    pub fn context(&self) -> PathBuf {
+        self.root.join("context.json")
+    }
+
+    /// Returns the path of the file with the last broker and API addresses.
+    pub fn addresses(&self) -> PathBuf {
+        self.root.join("addresses.json")
+    }
+
+    /// Returns the path of the project's servers, as they were last applied.
+    pub(super) fn project_servers(&self) -> PathBuf {
+        self.root.join(PROJECT).join("servers.json")
+    }
+
+    /// Returns the path of the destinations file that is generated from the project.
+    pub(super) fn project_notices(&self) -> PathBuf {
+        self.root.join(PROJECT).join("notices.json")
+    }
+
+    pub(super) fn create_project(&self) -> Result<(), Failure> {
+        make_private(&self.root.join(PROJECT))
+    }
+
+    /// Returns the directory of the tools that were connected in the console, and of their credentials.
+    pub(super) fn connections(&self) -> PathBuf {
+        self.root.join(CONNECTIONS)
+    }
+
+    pub fn example(&self) -> PathBuf {
+        self.examples().join("hello.json")
+    }
+
+    /// Returns the directory of the demo files: skills, intents and the worker program.
+    pub fn demo(&self) -> PathBuf {
+        self.examples().join("demo")
+    }
+
+    fn examples(&self) -> PathBuf {
+        self.root.join("examples")
+    }
+
+    pub fn read_model(&self) -> PathBuf {
+        self.root.join("read-model.sqlite")
+    }
+
+    /// Deletes the read models and empties the process logs, which can repeat the content of events.
+    pub(super) fn remove_derived_data(&self) -> anyhow::Result<()> {
+        clear_files(&self.root, "read-model.")?;
+        clear_files(&self.logs(), "")
+    }
+
+    fn settings(&self) -> PathBuf {
+        self.root.join(SETTINGS)
+    }
+}
+
+impl Settings {
+    /// Loads the settings, creating them on the first start, and applies the arguments. `--streams` and
+    /// `--workspace` cannot be changed after the first start.
+    pub fn load_or_create(directory: &Directory, args: &Args) -> Result<Self, Failure> {
+        let file = directory.settings();
+        let before: Option<Self> = read_json(&file)?;
+        let default_workspace = "demo".parse().map_err(anyhow::Error::new)?;
+        let mut settings = before.clone().unwrap_or(Self {
+            workspace: args.workspace.clone().unwrap_or(default_workspace),
+            streams: args.streams.unwrap_or(StreamCount::ONE).get(),
+            durability: DurabilityLevel::Process,
+            serves: Vec::new(),
+            republish: false,
+            notices: None,
+            slack: None,
+            bridges: Vec::new(),
+            drafter: None,
+            erase_at: None,
+            format: first_format(),
+        });
+        let fixed = |name: &str, is: String, wanted: Option<String>| match wanted {
+            Some(wanted) if wanted != is => Err(Failure::Usage(format!(
+                "`{}` was created with {name} {is}, not {wanted}: omit the option, or use another directory \
+                 with `--data`",
+                directory.root.display()
+            ))),
+            Some(_) | None => Ok(()),
+        };
+        let streams = args.streams.map(|streams| streams.get().to_string());
+        fixed("--streams", settings.streams.to_string(), streams)?;
+        let workspace = args.workspace.as_ref().map(ToString::to_string);
+        fixed("--workspace", settings.workspace.to_string(), workspace)?;
+        if let Some(durability) = args.durability {
+            settings.durability = durability;
+        }
+        if let Some(republish) = args.republish {
+            settings.republish = republish.is_on();
+        }
+        if let Some(slack) = &args.slack {
+            settings.slack = slack.file()?;
+        }
+        if let Some(notices) = &args.notices {
+            settings.notices = notices.file()?;
+        }
+        if !args.bridges.is_empty() {
+            let files = args.bridges.iter().filter_map(|it| it.file().transpose());
+            settings.bridges = files.collect::<Result<_, _>>()?;
+        }
+        if let Some(drafter) = &args.drafter {
+            settings.drafter = drafter.file()?;
+        }
+        settings.erase_at = args
+            .erase_at
+            .clone()
+            .or(settings.erase_at)
+            .filter(|it| it != erasure_schedule::AUTO);
+        settings.serves.extend(args.serves.iter().cloned());
+        settings.serves.sort();
+        settings.serves.dedup();
+        if before.as_ref() != Some(&settings) {
+            write_private_json(&file, &settings).context("cannot write the settings")?;
+        }
+        Ok(settings)
+    }
+
+    pub(super) fn read(data: &Path) -> anyhow::Result<Self> {
+        read_json(&data.join(SETTINGS))?.context("cannot read the settings")
+    }
+
+    /// Returns the bridge files that `up` serves for the data directory `data`.
+    pub fn saved_bridges(data: &Path) -> Vec<PathBuf> {
+        let saved: Option<Self> = read_json(&data.join(SETTINGS)).unwrap_or_default();
+        saved.map(|it| it.bridges).unwrap_or_default()
+    }
+
+    /// Saves the directory format that an encrypted or unencrypted store requires.
+    pub(super) fn save_format(
+        &self,
+        directory: &Directory,
+        is_encrypted: bool,
+    ) -> anyhow::Result<()> {
+        let format = if is_encrypted { FORMAT } else { first_format() };
+        write_private_json(
+            &directory.settings(),
+            &Self {
+                format,
+                ..self.clone()
+            },
+        )
+        .context("cannot write the settings")
+    }
+
+    pub fn stream_count(&self) -> Result<StreamCount, Failure> {
+        StreamCount::try_new(self.streams).map_err(|error| Failure::Usage(error.to_string()))
+    }
+}
+
+/// Returns the passwords of the broker in `context`, if the `up` whose data directory is `data` manages that broker.
+pub fn managed_passwords(data: &Path, context: &Context) -> Option<Passwords> {
+    let secrets = data.join(SECRETS).canonicalize().ok()?;
+    let is_managed = context.reader.as_ref()?.password_file.starts_with(&secrets);
+    is_managed.then_some(Passwords(secrets))
+}
+
+/// Deletes the files whose names start with `prefix`. Logs are emptied instead, because running processes keep them open.
+pub(super) fn clear_files(directory: &Path, prefix: &str) -> anyhow::Result<()> {
+    let mut result = Ok(());
+    for entry in fs::read_dir(directory)? {
+        let entry = entry?;
+        if entry.file_name().to_string_lossy().starts_with(prefix) {
+            result = result.and(clear_file(&entry.path()));
+        }
+    }
+    File::open(directory)?.sync_all()?;
+    result
+}
+
+fn clear_file(file: &Path) -> anyhow::Result<()> {
+    anyhow::ensure!(
+        !file.is_symlink(),
+        "`{}` is a symbolic link: delete it and its target",
+        file.display()
+    );
+    let cleared = if file.extension().is_some_and(|it| it == "log") {
+        File::create(file).and_then(|it| it.sync_all())
+    } else {
+        fs::remove_file(file)
+    };
+    cleared.with_context(|| format!("cannot delete `{}`", file.display()))
+}
+
+pub(super) fn make_private(path: &Path) -> Result<(), Failure> {
+    DirBuilder::new()
+        .recursive(true)
+        .mode(0o700)
+        .create(path)
+        .with_context(|| format!("cannot create `{}`", path.display()))?;
+    Ok(())
+}
+
+/// Checks that the directory is safe to use. Does not modify a directory that belongs to another user or contains
+/// unrelated files.
+fn check_usable(root: &Path) -> Result<(), Failure> {
+    let unusable = || format!("cannot use `{}`", root.display());
+    let metadata = fs::metadata(root).with_context(unusable)?;
+    if metadata.uid() != effective_uid() {
+        return Err(Failure::Usage(format!(
+            "`{}` belongs to another user: specify a directory that you own with `--data`",
+            root.display()
+        )));
+    }
+    if metadata.mode() & 0o022 != 0 {
+        return Err(Failure::Usage(format!(
+            "`{root}` is writable by other users: run `chmod go-w` on it if you trust its contents, or \
+             specify another directory with `--data`",
+            root = root.display()
+        )));
+    }
+    if is_newer(root) {
+        return Err(Failure::Unsuccessful(format!(
+            "`{}` was created by a newer version of `controlplane`: use that version, or another directory \
+             with `--data`",
+            root.display()
+        )));
+    }
+    if let Some(foreign_file) = find_foreign_file(root).with_context(unusable)? {
+        return Err(Failure::Usage(format!(
+            "`{}` contains unrelated files, such as `{foreign_file}`: specify a new or empty directory with `--data`",
+            root.display()
+        )));
+    }
+    fs::set_permissions(root, fs::Permissions::from_mode(0o700)).with_context(unusable)?;
+    Ok(())
+}
+
+/// Returns true if the directory has a newer format than this version supports.
+fn is_newer(root: &Path) -> bool {
+    #[derive(Deserialize)]
+    struct Versioned {
+        format: u32,
+    }
+    let settings = fs::read(root.join(SETTINGS)).unwrap_or_default();
+    serde_json::from_slice::<Versioned>(&settings).is_ok_and(|stored| stored.format > FORMAT)
+}
+
+/// Finds a file that does not belong to a control plane. Returns `None` if the directory is empty or is a control
+/// plane's.
+fn find_foreign_file(root: &Path) -> io::Result<Option<String>> {
+    let settings = fs::read(root.join(SETTINGS));
+    if settings.is_ok_and(|bytes| serde_json::from_slice::<Settings>(&bytes).is_ok()) {
+        return Ok(None);
+    }
+    let mut names = Vec::new();
+    for entry in fs::read_dir(root)? {
+        names.push(entry?.file_name().to_string_lossy().into_owned());
+    }
+    names.sort();
+    let was_started = fs::read_to_string(root.join(LOCK))
+        .is_ok_and(|holder| holder.bytes().all(|byte| byte.is_ascii_digit()));
+    let is_known = |name: &str| was_started && BEFORE_SETTINGS.contains(&name);
+    Ok(names.into_iter().find(|name| !is_known(name)))
+}
+
+#[expect(
+    unsafe_code,
+    reason = "the standard library does not expose the effective user ID"
+)]
+fn effective_uid() -> u32 {
+    // SAFETY: `geteuid` takes no arguments and always succeeds.
+    unsafe { libc::geteuid() }
+}
+
+fn lock(path: &Path) -> Result<File, Failure> {
+    let mut file = File::options()
+        .read(true)
+        .write(true)
+        .create(true)
+        .truncate(false)
+        .mode(0o600)
+        .open(path)
+        .with_context(|| format!("cannot open `{}`", path.display()))?;
+    match file.try_lock() {
+        Ok(()) => {
+            let written = file
+                .set_len(0)
+                .and_then(|()| file.rewind())
+                .and_then(|()| write!(file, "{}", std::process::id()));
+            written.with_context(|| format!("cannot write `{}`", path.display()))?;
+            Ok(file)
+        }
+        Err(TryLockError::WouldBlock) => {
+            let mut holder = String::new();
+            let _ = file.read_to_string(&mut holder);
+            Err(Failure::Unsuccessful(format!(
+                "another control plane (process {}) is using `{}`: stop it, or use another directory with `--data`",
+                holder.trim(),
+                path.parent().unwrap_or(path).display()
+            )))
+        }
+        Err(TryLockError::Error(error)) => Err(anyhow::Error::new(error)
+            .context(format!("cannot lock `{}`", path.display()))
+            .into()),
+    }
+}

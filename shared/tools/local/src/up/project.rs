@@ -1,0 +1,421 @@
+//! Applies the project file at the start and after each edit.
+//!
+//! * [`pinning`]: lists the tools of new servers; [`sign_in`]: signs in to those that require it
+//! * [`prepared`]: everything that an edit needs, checked before anything changes
+//! * `confirmation`: asks a person before an edit loosens anything; `answer`: reads their answer in the terminal
+//! * [`host`]: the local key and tokens; `relocation`: a project that has moved in a restore
+//! * `channels`: runs the project's channels; `approvals`: their votes
+//! * `watch`: detects edits; [`status`]: the outcome of the last one
+
+mod answer;
+pub(super) mod approvals;
+mod channels;
+mod confirmation;
+pub mod host;
+pub mod pinning;
+pub mod prepared;
+pub(super) mod relocation;
+pub mod sign_in;
+pub mod status;
+pub mod watch;
+
+use std::{
+    convert::Infallible,
+    path::{Path, PathBuf},
+    time::Duration,
+};
+
+use client::{
+    api::{Api, ApiTransport},
+    failure::Failure,
+};
+use contracts::{position::Positions, registry::Role};
+use gateway::connections::Endpoint;
+use project::{
+    FILE_NAME,
+    apply::Applier,
+    changes::{self, Change},
+    loaded::Project,
+    plan::Plan,
+    workspace::{Location, Workspace},
+};
+use terminal::screen::Screen;
+
+use self::{
+    channels::LocalChannels,
+    confirmation::{Confirmations, Decision},
+    host::LocalHost,
+    prepared::Prepared,
+    status::{State, Status},
+    watch::Watch,
+};
+use super::{
+    Args, LocalControlPlane, child::Children, directory::Directory, identities, servers::Servers,
+};
+
+const TOPIC: &str = "project";
+
+/// The delay before an edit is applied again after the services were unavailable.
+const RETRY_AFTER: Duration = Duration::from_secs(5);
+
+/// Whether an edit that loosens something may be applied.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Consent {
+    Given,
+    Ask,
+    /// The startup does not wait for a person.
+    AskLater,
+}
+
+/// Why a valid edit was not applied.
+enum Interruption {
+    Postponed,
+    Superseded,
+    Declined(String),
+    Failed(Failure),
+}
+
+impl<T: Into<Failure>> From<T> for Interruption {
+    fn from(failure: T) -> Self {
+        Self::Failed(failure.into())
+    }
+}
+
+/// The project file of one run of `up`. It may be created later.
+pub struct Startup {
+    file: PathBuf,
+    consent: Consent,
+    /// The project as it was checked for a new control plane.
+    checked: Option<Project>,
+    /// The files as they were at that moment.
+    watch: Watch,
+}
+
+impl Startup {
+    /// Fails if the file of a new control plane is invalid. An existing one starts with the last valid version.
+    pub async fn check(args: &Args, screen: Screen) -> Result<Self, Failure> {
+        let file = args.project.clone().unwrap_or_else(|| FILE_NAME.into());
+        let is_wanted = args.project.is_some() || file.exists();
+        let is_new = !args.data.join(client::context::CREDENTIALS).exists();
+        let mut checked = None;
+        let mut watch = Watch::new(&file);
+        watch.mark_seen();
+        if is_wanted && (is_new || !file.exists()) {
+            let mut project = Project::load(&file)?;
+            pinning::pin(&mut project, pinning::Which::Unpinned, screen).await?;
+            watch.mark_lock_seen();
+            let has_own_destinations = args.notices.as_ref().is_some_and(|it| !it.is_off());
+            Prepared::new(&project, &new_workspace(), has_own_destinations)?;
+            checked = Some(project);
+        }
+        let consent = if is_new || args.yes {
+            Consent::Given
+        } else {
+            Consent::AskLater
+        };
+        Ok(Self {
+            file,
+            consent,
+            checked,
+            watch,
+        })
+    }
+
+    /// Creates the destinations file of the notifier, which `up` starts only if there is one.
+    pub fn prepare(&self, directory: &Directory) -> Result<(), Failure> {
+        if self.file.exists() && !directory.project_notices().exists() {
+            prepared::save_destinations(directory, &prepared::no_destinations())?;
+        }
+        Ok(())
+    }
+}
+
+/// Returns the workspace that `up` creates.
+pub fn new_workspace() -> Workspace {
+    Workspace::new_local(&identities::DEFAULTS)
+}
+
+pub struct Reloader<'a> {
+    file: PathBuf,
+    directory: &'a Directory,
+    screen: Screen,
+    admin: Api,
+    submitter: Api,
+    confirmations: Confirmations,
+    servers: Servers<'a>,
+    channels: LocalChannels<'a>,
+    connections: Endpoint,
+    watch: Watch,
+    notifier: super::Notifier,
+    /// The log position of the last change, which the next comparison must include.
+    position: Option<Positions>,
+    /// When to reload even if nothing has been edited.
+    reload_after: Option<Duration>,
+}
+
+impl<'a> Reloader<'a> {
+    pub fn new(
+        startup: &Startup,
+        directory: &'a Directory,
+        plane: &LocalControlPlane,
+        children: &Children,
+    ) -> Result<Self, Failure> {
+        let api = |role: Role| Api::new(&plane.context, role.as_str(), ApiTransport::Http);
+        let screen = children.screen();
+        status::clear(directory);
+        Ok(Self {
+            file: startup.file.clone(),
+            directory,
+            screen,
+            admin: api(Role::Admin)?,
+            submitter: api(Role::Submitter)?,
+            confirmations: Confirmations::new(api(Role::Submitter)?, api(Role::Approver)?, screen),
+            servers: Servers::of_project(directory, children.new_group(), plane),
+            channels: LocalChannels::new(directory, plane.channels.clone(), screen),
+            connections: plane.connections.clone(),
+            watch: startup.watch.clone(),
+            notifier: plane.notifier,
+            position: None,
+            reload_after: None,
+        })
+    }
+
+    /// Applies the file unless it needs a confirmation. Otherwise, the tools of its last version are served.
+    pub async fn start(&mut self, startup: Startup) -> Option<Plan> {
+        let plan = self.reload(startup.checked, startup.consent).await;
+        self.channels.start_saved().await;
+        self.servers.start_saved().await;
+        plan
+    }
+
+    pub fn file(&self) -> Option<&Path> {
+        Some(self.file.as_path()).filter(|it| it.exists())
+    }
+
+    pub async fn run(&mut self) -> Infallible {
+        loop {
+            match self.reload_after.take() {
+                Some(delay) => tokio::time::sleep(delay).await,
+                None => self.watch.changed().await,
+            }
+            if let Some(plan) = self.reload(None, Consent::Ask).await {
+                let summary = if plan.changes.is_empty() {
+                    "the file has no changes"
+                } else {
+                    "the edit is applied"
+                };
+                self.screen.note(TOPIC, summary);
+            }
+        }
+    }
+
+    pub async fn stop(mut self) {
+        status::clear(self.directory);
+        self.channels.stop().await;
+        self.servers.stop().await;
+    }
+
+    async fn reload(&mut self, checked: Option<Project>, consent: Consent) -> Option<Plan> {
+        if checked.is_none() {
+            self.watch.mark_seen();
+        }
+        if !self.file.exists() {
+            if consent == Consent::Ask {
+                let withdrawn = self.confirmations.withdraw().await;
+                withdrawn.unwrap_or_else(|failure| self.screen.failure(&failure));
+            }
+            if !self.servers.saved().is_empty() {
+                self.report("the file is missing, so its last version stays in effect");
+            }
+            return None;
+        }
+        match Box::pin(self.apply_file(checked, consent)).await {
+            Ok(plan) => {
+                self.save_status(State::Applied, "");
+                return Some(plan);
+            }
+            Err(Interruption::Postponed | Interruption::Superseded) => {
+                self.reload_after = Some(Duration::ZERO);
+            }
+            Err(Interruption::Declined(cause)) => {
+                self.report(&format!(
+                    "the edit is not applied ({cause}): revert it, or save it again"
+                ));
+            }
+            Err(Interruption::Failed(failure)) => {
+                if failure.is_outcome_unknown() {
+                    self.reload_after = Some(RETRY_AFTER);
+                }
+                self.save_status(State::Failed, &failure.chain());
+                self.screen.failure(&failure);
+                self.screen.note(TOPIC, "the edit is not applied");
+            }
+        }
+        None
+    }
+
+    async fn apply_file(
+        &mut self,
+        checked: Option<Project>,
+        mut consent: Consent,
+    ) -> Result<Plan, Interruption> {
+        self.confirmations.withdraw().await?;
+        let mut project = checked.map_or_else(|| Project::load(&self.file), Ok)?;
+        self.watch.set_referenced(project.referenced_paths());
+        self.channels.unlink_removed(&project).await?;
+        let mut workspace = self.workspace().await?;
+        let mut is_listed = false;
+        if project.unpinned().next().is_some() {
+            // Pinning runs the server's command.
+            self.confirm(&changes::before_pinning(&project, &workspace), consent)
+                .await?;
+            consent = Consent::Given;
+            is_listed = true;
+            // A sign-in can take minutes, and must not delay the next edit.
+            let edits = self.watch.without_lock();
+            let pinned = tokio::select! {
+                pinned = pinning::pin(&mut project, pinning::Which::Unpinned, self.screen) => pinned,
+                () = edits.changed() => return Err(Interruption::Superseded),
+            };
+            self.watch.mark_lock_seen();
+            pinned?;
+            workspace = self.workspace().await?;
+        }
+        let mut prepared = self.prepare(&project, &workspace)?;
+        if prepared.plan.needs_confirmation()
+            && consent != Consent::Given
+            && !relocation::explains_changes(self.directory, &project, &workspace)?
+        {
+            self.confirm(&prepared.plan.changes, consent).await?;
+            is_listed = true;
+            workspace = self.workspace().await?;
+            let current = self.prepare(&project, &workspace)?;
+            if current.servers != prepared.servers {
+                return Err(Interruption::Superseded);
+            }
+            prepared = current;
+        }
+        if !is_listed && consent == Consent::Ask {
+            self.list(&prepared.plan.changes);
+        }
+        self.apply(&project, &workspace, &prepared).await?;
+        relocation::finish(self.directory)?;
+        // A lock file that another program has just replaced is not overwritten.
+        if !self.watch.has_changed() && project.write_lock()? {
+            self.watch.mark_lock_seen();
+        }
+        Ok(prepared.plan)
+    }
+
+    async fn workspace(&self) -> Result<Workspace, Failure> {
+        Workspace::fetch(&self.admin, Location::Local, self.position.clone()).await
+    }
+
+    fn prepare(&self, project: &Project, workspace: &Workspace) -> Result<Prepared, Failure> {
+        Prepared::new(
+            project,
+            workspace,
+            self.notifier == super::Notifier::Configured,
+        )
+    }
+
+    async fn confirm(&mut self, changes: &[Change], consent: Consent) -> Result<(), Interruption> {
+        match consent {
+            Consent::Given => return Ok(()),
+            Consent::AskLater => return Err(Interruption::Postponed),
+            Consent::Ask => {}
+        }
+        self.list(changes);
+        if let Some(warning) = relocation::warning(self.directory)? {
+            self.screen.note("warning", &warning);
+        }
+        let request = self.confirmations.request(&self.file, changes).await?;
+        self.save_status(
+            State::Waiting,
+            &format!("confirm it with `controlplane approve {}`", request.short()),
+        );
+        let decision = tokio::select! {
+            decision = self.confirmations.decision(request) => decision?,
+            () = self.watch.changed() => return Err(Interruption::Superseded),
+        };
+        match decision {
+            Decision::Confirmed => Ok(()),
+            Decision::Declined(cause) => Err(Interruption::Declined(cause)),
+        }
+    }
+
+    async fn apply(
+        &mut self,
+        project: &Project,
+        workspace: &Workspace,
+        prepared: &Prepared,
+    ) -> Result<(), Failure> {
+        let sign_ins = pinning::sign_in_warnings(project).await;
+        for warning in prepared.plan.warnings.iter().chain(&sign_ins) {
+            self.screen.note("warning", warning);
+        }
+        if self.notifier == super::Notifier::Absent && !project.file.notifications.is_empty() {
+            self.screen.note(
+                "warning",
+                "notifications are sent only after a restart of `up`",
+            );
+        }
+        let mut destinations = prepared.destinations.clone();
+        approvals::add_destinations(&mut destinations, project, &self.admin.workspace)?;
+        prepared::save_destinations(self.directory, &destinations)?;
+        // Meanwhile, calls wait for a worker, and do not reach the server of another version.
+        self.servers.stop_replaced(&prepared.servers).await;
+        let host = LocalHost {
+            directory: self.directory,
+            screen: self.screen,
+        };
+        let applier = Applier {
+            project,
+            plan: &prepared.plan,
+            workspace,
+            admin: &self.admin,
+            scheduler: &self.submitter,
+            host: &host,
+            position: &mut self.position,
+        };
+        let result = applier
+            .run()
+            .await
+            .and_then(|()| self.servers.save(&prepared.servers))
+            .and_then(|()| self.channels.save(project));
+        // A tool in the file replaces a connection with the same name.
+        let names = self.servers.saved().keys().cloned().collect();
+        self.connections.release(names).await;
+        self.channels.start_saved().await;
+        self.servers.start_saved().await;
+        result
+    }
+
+    fn list(&self, changes: &[Change]) {
+        for change in changes {
+            self.screen.note(TOPIC, &change.text);
+        }
+    }
+
+    fn report(&self, detail: &str) {
+        self.save_status(State::Failed, detail);
+        self.screen.note(TOPIC, detail);
+    }
+
+    fn save_status(&self, state: State, detail: &str) {
+        let status = Status {
+            file: absolute(&self.file),
+            state,
+            detail: detail.to_owned(),
+        };
+        if let Err(error) = status.write(self.directory) {
+            self.screen.note("warning", &format!("{error:#}"));
+        }
+    }
+}
+
+/// Identifies a project file, even if it does not exist.
+pub fn absolute(file: &Path) -> PathBuf {
+    let directory = file.with_file_name(".").canonicalize().unwrap_or_default();
+    directory.join(file.file_name().unwrap_or_default())
+}

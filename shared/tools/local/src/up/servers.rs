@@ -1,0 +1,201 @@
+//! The bridges and workers of a project, or of the connections. The data directory has the last confirmed version of each, so an invalid or
+//! unconfirmed edit does not keep the tools from returning after a restart.
+
+use std::{collections::BTreeMap, ffi::OsString, path::PathBuf, time::Duration};
+
+use anyhow::Context as _;
+use client::{
+    failure::Failure,
+    secrets::{read_json, write_private_json},
+};
+use contracts::ids::SkillKey;
+use futures::future::join_all;
+use project::tools::skills::Server;
+use terminal::screen::Screen;
+use tokio::{
+    process::Command,
+    time::{Instant, timeout_at},
+};
+
+use crate::{
+    skill_project,
+    up::{
+        LocalControlPlane,
+        bridges::{self, RunningBridge},
+        child::{ChildSpec, Children, current_executable},
+        directory::{Directory, make_private},
+        readiness::ReadinessCheck,
+    },
+};
+
+/// What a bridge logs once its server has started and it receives calls.
+const SUBSCRIBED: &str = "worker::serve: serving";
+
+/// How long the startup or an edit waits for the servers. Calls wait for one that takes longer.
+const WAIT_MAX: Duration = Duration::from_secs(30);
+
+type ServerMap = BTreeMap<SkillKey, Server>;
+
+pub struct Servers<'a> {
+    directory: &'a Directory,
+    /// Where `saved` is stored.
+    file: PathBuf,
+    /// The start of the names of the processes and their files.
+    kind: &'static str,
+    /// The origin of each server's group. It has no processes itself.
+    parent: Children,
+    saved: ServerMap,
+    running: BTreeMap<SkillKey, Children>,
+    /// Those of `--bridge`. The project takes over their skills if it has the same names.
+    others: Vec<RunningBridge>,
+    withholds_aws: bool,
+}
+
+impl<'a> Servers<'a> {
+    pub fn of_project(
+        directory: &'a Directory,
+        parent: Children,
+        plane: &LocalControlPlane,
+    ) -> Self {
+        Self {
+            others: plane.bridges.clone(),
+            withholds_aws: plane.withholds_aws,
+            ..Self::load(directory, directory.project_servers(), "tool", parent)
+        }
+    }
+
+    pub fn of_connections(directory: &'a Directory, parent: Children) -> Self {
+        let file = directory.connections().join("servers.json");
+        Self::load(directory, file, "connection", parent)
+    }
+
+    fn load(directory: &'a Directory, file: PathBuf, kind: &'static str, parent: Children) -> Self {
+        let saved = read_json(&file).unwrap_or_else(|error| {
+            parent.screen().note("warning", &format!("{error:#}"));
+            None
+        });
+        Self {
+            directory,
+            file,
+            kind,
+            parent,
+            saved: saved.unwrap_or_default(),
+            running: BTreeMap::new(),
+            others: Vec::new(),
+            withholds_aws: false,
+        }
+    }
+
+    pub fn screen(&self) -> Screen {
+        self.parent.screen()
+    }
+
+    pub const fn saved(&self) -> &ServerMap {
+        &self.saved
+    }
+
+    pub fn save(&mut self, servers: &ServerMap) -> Result<(), Failure> {
+        if *servers != self.saved {
+            let file = &self.file;
+            make_private(&file.with_file_name(""))?;
+            write_private_json(file, servers)
+                .with_context(|| format!("cannot write `{}`", file.display()))?;
+            self.saved.clone_from(servers);
+        }
+        Ok(())
+    }
+
+    pub async fn stop_replaced(&mut self, wanted: &ServerMap) {
+        let is_replaced =
+            |name: &SkillKey, _: &mut Children| wanted.get(name) != self.saved.get(name);
+        join_all(
+            self.running
+                .extract_if(.., is_replaced)
+                .map(|it| it.1.stop()),
+        )
+        .await;
+    }
+
+    /// Starts the saved servers that are not running. One that fails is restarted like any other child.
+    pub async fn start_saved(&mut self) {
+        let screen = self.parent.screen();
+        let is_replaced =
+            |it: &mut RunningBridge| it.skills.iter().any(|key| self.saved.contains_key(key));
+        for bridge in self.others.extract_if(.., is_replaced) {
+            bridge.stop.cancel();
+        }
+        let mut started = Vec::new();
+        for (name, server) in self
+            .saved
+            .iter()
+            .filter(|it| !self.running.contains_key(it.0))
+        {
+            match self.start(name, server) {
+                Ok(group) => started.push((name.clone(), group)),
+                Err(failure) => screen.failure(&failure),
+            }
+        }
+        let names: Vec<_> = started.iter().map(|it| it.0.clone()).collect();
+        self.running.extend(started);
+        let deadline = Instant::now() + WAIT_MAX;
+        for name in &names {
+            for child in self
+                .running
+                .get(name)
+                .map(Children::others)
+                .unwrap_or_default()
+            {
+                match timeout_at(deadline, child.ready()).await {
+                    Ok(ready) => ready.unwrap_or_else(|failure| screen.failure(&failure)),
+                    Err(_) => screen.note(
+                        "warning",
+                        &format!("`{name}` is still starting, and its calls wait"),
+                    ),
+                }
+            }
+        }
+    }
+
+    fn start(&self, name: &SkillKey, server: &Server) -> Result<Children, Failure> {
+        let label = format!("{}-{name}", self.kind);
+        let mut arguments: Vec<OsString> =
+            vec!["--context".into(), self.directory.context().into()];
+        let ready = match server {
+            Server::Bridge(bridge) => {
+                let file = self.directory.run().join(format!("{label}.bridge.json"));
+                write_private_json(&file, bridge)
+                    .with_context(|| format!("cannot write `{}`", file.display()))?;
+                arguments.extend(["bridge".into(), bridges::kind(bridge).into(), file.into()]);
+                SUBSCRIBED
+            }
+            Server::Functions(code) => {
+                arguments.extend(["skill".into(), "dev".into(), code.into()]);
+                skill_project::READY
+            }
+        };
+        // A bridge passes on only the variables that its file specifies.
+        let withholds_aws = self.withholds_aws && matches!(server, Server::Functions(_));
+        let program = current_executable()?;
+        let spec = ChildSpec::new(
+            self.directory,
+            &label,
+            ReadinessCheck::Logged(ready),
+            move || {
+                let mut command = Command::new(&program);
+                command.args(&arguments);
+                if withholds_aws {
+                    skill_project::remove_aws_credentials(&mut command);
+                }
+                command
+            },
+        );
+        let mut group = self.parent.new_group();
+        group.enable_restarts()?;
+        group.start_other(spec);
+        Ok(group)
+    }
+
+    pub async fn stop(self) {
+        join_all(self.running.into_values().map(Children::stop)).await;
+    }
+}

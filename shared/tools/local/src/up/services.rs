@@ -1,0 +1,246 @@
+//! Runs the services as child processes.
+
+use std::{
+    collections::BTreeMap,
+    fs,
+    net::SocketAddr,
+    path::{Path, PathBuf},
+    sync::Arc,
+};
+
+use anyhow::Context as _;
+use client::{api, context::NatsTls, failure::Failure};
+use contracts::event::Service;
+use edge::config::{Checkpoints, archive, names};
+use gateway::upstreams::Upstreams;
+use journal::layout::StreamCount;
+use ops::{install::DurabilityLevel, users::Passwords};
+use serde_json::{Value, json};
+use tokio::process::Command;
+
+use super::{
+    addresses::ANY_ADDRESS,
+    child::{ChildSpec, Children, current_executable},
+    directory::Directory,
+    erasure_runs::ProjectorLink,
+    readiness::ReadinessCheck,
+};
+
+/// The settings of the services.
+pub struct ServiceSettings<'a> {
+    pub directory: &'a Directory,
+    pub nats_url: &'a str,
+    pub nats_tls: &'a NatsTls,
+    pub streams: StreamCount,
+    pub durability: DurabilityLevel,
+    pub passwords: Option<&'a Passwords>,
+    /// True if principals have their own broker users.
+    pub has_principal_users: bool,
+    /// The notification destinations file. If absent, no notifier is started.
+    pub notices: Option<&'a Path>,
+    pub slack: Option<&'a Path>,
+    pub console_url: &'a str,
+    pub extra_instances: u8,
+    pub erase_at: Option<&'a str>,
+    pub erasure: &'a ProjectorLink,
+}
+
+/// The addresses of the services.
+pub struct ServiceAddresses {
+    /// The services that handle commands and queries.
+    pub upstreams: Upstreams,
+    /// The first instance of each service. Each serves `/metrics`.
+    pub all: BTreeMap<Service, SocketAddr>,
+    pub intakes: Vec<SocketAddr>,
+}
+
+/// One process of a service.
+#[derive(Clone, Copy)]
+struct Instance {
+    service: Service,
+    /// Starts at 1.
+    number: u8,
+}
+
+impl Instance {
+    fn name(self) -> String {
+        match self.number {
+            1 => self.service.to_string(),
+            number => format!("{}-{number}", self.service),
+        }
+    }
+
+    fn read_model(self, directory: &Directory) -> PathBuf {
+        match self.number {
+            1 => directory.read_model(),
+            number => directory
+                .read_model()
+                .with_extension(format!("{number}.sqlite")),
+        }
+    }
+}
+
+/// Starts all services, waits until each is ready, and returns their addresses.
+pub async fn start(
+    settings: &ServiceSettings<'_>,
+    children: &mut Children,
+) -> Result<ServiceAddresses, Failure> {
+    let http = api::client()?;
+    let program = current_executable()?;
+    let is_wanted = |service: &Service| *service != Service::Notifier || settings.notices.is_some();
+    let services = Service::ALL.into_iter().filter(is_wanted);
+    let numbers = 1..=settings.extra_instances + 1;
+    let instances: Vec<_> = numbers
+        .flat_map(|number| {
+            services
+                .clone()
+                .map(move |service| Instance { service, number })
+        })
+        .collect();
+    let already_started = children.others().len();
+    for &instance in &instances {
+        children.start_other(child_spec(
+            settings,
+            instance,
+            program.clone(),
+            http.clone(),
+        ));
+    }
+    let mut all = BTreeMap::new();
+    let mut intakes = Vec::new();
+    for (instance, child) in instances
+        .into_iter()
+        .zip(children.others().iter().skip(already_started))
+    {
+        child.ready().await?;
+        let file = address_file(settings.directory, instance);
+        let text = fs::read_to_string(&file)
+            .with_context(|| format!("cannot read `{}`", file.display()))?;
+        let address = text
+            .parse()
+            .with_context(|| format!("`{}` does not contain a valid address", file.display()))?;
+        all.entry(instance.service).or_insert(address);
+        intakes.extend((instance.service == Service::Intake).then_some(address));
+    }
+    write_targets(settings.directory, &all)?;
+    let address_of = |service| all.get(&service).copied().unwrap_or(ANY_ADDRESS);
+    let upstreams = Upstreams {
+        intake: address_of(Service::Intake),
+        projector: address_of(Service::Projector),
+    };
+    Ok(ServiceAddresses {
+        upstreams,
+        all,
+        intakes,
+    })
+}
+
+/// Writes the service addresses for Prometheus file-based service discovery.
+fn write_targets(directory: &Directory, all: &BTreeMap<Service, SocketAddr>) -> anyhow::Result<()> {
+    let groups: Vec<Value> = all
+        .iter()
+        .map(|(service, address)| {
+            json!({ "targets": [address], "labels": { "instance": service.as_str() } })
+        })
+        .collect();
+    let file = directory.targets();
+    fs::write(&file, serde_json::to_vec_pretty(&groups)?)
+        .with_context(|| format!("cannot write `{}`", file.display()))
+}
+
+fn child_spec(
+    settings: &ServiceSettings<'_>,
+    instance: Instance,
+    program: PathBuf,
+    http: reqwest::Client,
+) -> ChildSpec {
+    let env = environment(settings, instance);
+    let address_file = address_file(settings.directory, instance);
+    let readiness = ReadinessCheck::Service {
+        http,
+        address: address_file.clone(),
+    };
+    let mut spec = ChildSpec::new(settings.directory, &instance.name(), readiness, move || {
+        let mut command = Command::new(&program);
+        command.arg0(instance.service.as_str());
+        // After a restart, the service must keep the address that its clients know.
+        let listen = fs::read_to_string(&address_file).unwrap_or_else(|_| ANY_ADDRESS.to_string());
+        command
+                // Do not pass the TLS settings to the service: the gateway terminates TLS and forwards plain HTTP.
+                .env_remove(names::TLS_CERT_FILE)
+                .env_remove(names::TLS_KEY_FILE)
+                .env_remove(names::TLS_CLIENT_CA_FILE)
+                .env_remove(names::SLACK_FILE)
+                .env(names::LISTEN, listen)
+                .env(names::ADDRESS_FILE, &address_file)
+                .envs(env.iter().map(|(name, value)| (*name, value)));
+        command
+    });
+    spec.service = Some(instance.service);
+    if instance.service == Service::Projector {
+        spec.reports = Some(settings.erasure.reports.clone());
+        spec.run_requests = Arc::clone(&settings.erasure.run_requests);
+    }
+    spec
+}
+
+fn environment(settings: &ServiceSettings<'_>, instance: Instance) -> Vec<(&'static str, String)> {
+    let service = instance.service;
+    let directory = settings.directory;
+    let tls = settings.nats_tls;
+    let password_file = |user| settings.passwords.map(|passwords| passwords.file(user));
+    // The NATS API and the inboxes rely on the broker's authentication.
+    let nats_api = if settings.has_principal_users {
+        "on"
+    } else {
+        "off"
+    };
+    let mut env = vec![
+        (names::NATS_URL, settings.nats_url.to_owned()),
+        (names::STREAMS, settings.streams.get().to_string()),
+        (names::DURABILITY, settings.durability.as_str().to_owned()),
+        (names::NATS_API, nats_api.to_owned()),
+        (names::CONSOLE_URL, settings.console_url.to_owned()),
+    ];
+    if settings.passwords.is_some() {
+        env.push((names::NATS_USER, service.to_string()));
+    }
+    let mut files = vec![
+        (names::NATS_PASSWORD_FILE, password_file(service.as_str())),
+        (names::NATS_CA_FILE, tls.ca_file.clone()),
+        (names::NATS_CERT_FILE, tls.cert_file.clone()),
+        (names::NATS_KEY_FILE, tls.key_file.clone()),
+    ];
+    let authentication = [
+        (names::PRINCIPALS_FILE, Some(directory.principals())),
+        (names::SESSION_KEY_FILE, Some(directory.session_key())),
+    ];
+    match service {
+        Service::Intake => {
+            files.extend(authentication);
+            files.push((names::SLACK_FILE, settings.slack.map(Path::to_owned)));
+        }
+        Service::Projector => {
+            files.extend(authentication);
+            files.push((names::CHECKPOINT_KEY_FILE, Some(directory.checkpoint_key())));
+            files.push((names::ARCHIVER_PASSWORD_FILE, password_file(archive::USER)));
+            let file = instance.read_model(directory);
+            env.push((names::DATABASE_URL, format!("sqlite://{}", file.display())));
+            env.push((names::CHECKPOINT_NAME, Checkpoints::default().name));
+            env.push((names::REPORTS, "stdout".to_owned()));
+            env.extend(settings.erase_at.map(|it| (names::ERASE_AT, it.to_owned())));
+        }
+        Service::Notifier => {
+            files.push((names::NOTICES_FILE, settings.notices.map(Path::to_owned)));
+        }
+        Service::Planner | Service::Verifier | Service::Executor => {}
+    }
+    for (name, file) in files {
+        env.extend(file.map(|file| (name, file.display().to_string())));
+    }
+    env
+}
+
+fn address_file(directory: &Directory, instance: Instance) -> PathBuf {
+    directory.run().join(format!("{}.address", instance.name()))
+}
