@@ -36,7 +36,8 @@ pub fn reach(name: &str) {
         }
         tracing::warn!(name, "suspended at failpoint");
         // The process resumes here when the test sends SIGCONT.
-        let stop = ["-c", "kill -STOP $PPID"];
+        // `$PPID` would be an unrelated process if the test killed this one before the shell started.
+        let stop = ["-c", &format!("kill -STOP {}", std::process::id())];
         let _ = std::process::Command::new("sh").args(stop).status();
     }
 }
