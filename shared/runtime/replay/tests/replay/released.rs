@@ -46,3 +46,10 @@ async fn a_log_of_rules_3_replays_without_differences() {
     let summary = replay_cleanly(include_str!("released/d17b895.jsonl")).await;
     assert_eq!((summary.executions, summary.events), (24, 283));
 }
+
+/// Covers the same features under rules version 4, with an online erasure.
+#[tokio::test]
+async fn a_log_of_rules_4_replays_without_differences() {
+    let summary = replay_cleanly(include_str!("released/f758bf6.jsonl")).await;
+    assert_eq!((summary.executions, summary.events), (24, 283));
+}

@@ -25,6 +25,7 @@ use crate::{
 const RELEASED: &str = "../../runtime/replay/tests/replay/released";
 const KEY_OF_RULES_2: &str = "control-plane+9c679961+AeGSSKCM0cCLP81Xzlh1ttmrOdNO5vN62dHhfEL/1Aqs";
 const KEY_OF_RULES_3: &str = "control-plane+a651c33a+AeQKqwa8KSVBqm/X0BNOsMptAIdsl7q93VVO8J9zPu/S";
+const KEY_OF_RULES_4: &str = "control-plane+9396eb27+ARg6N3GcJw8wcrms8YjPqUH93Eie18AJ0cTBQmnRWw9z";
 
 /// Unpacks a release's `data` or `backup` directory.
 fn unpack(release: &str, what: &str) -> TempDir {
@@ -146,6 +147,17 @@ async fn data_of_rules_3_opens_and_replays() {
 #[tokio::test]
 async fn a_backup_of_rules_3_restores_and_replays() {
     restores_and_replays("d17b895", 23, KEY_OF_RULES_3).await;
+}
+
+#[tokio::test]
+async fn data_of_rules_4_opens_and_replays() {
+    let world = World::up_in(unpack("f758bf6", "data")).await;
+    check(&world, "f758bf6", 23, KEY_OF_RULES_4);
+}
+
+#[tokio::test]
+async fn a_backup_of_rules_4_restores_and_replays() {
+    restores_and_replays("f758bf6", 23, KEY_OF_RULES_4).await;
 }
 
 #[tokio::test]
