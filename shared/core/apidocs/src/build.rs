@@ -20,7 +20,7 @@ pub fn commit() -> Option<&'static str> {
     COMMIT.get().copied()
 }
 
-/// The text of `--version`, such as `0.2.0 (1a2b3c4d5e6f)`.
+/// The text of `--version`, such as `0.4.0 (1a2b3c4d5e6f)`.
 pub fn describe() -> &'static str {
     static TEXT: OnceLock<String> = OnceLock::new();
     TEXT.get_or_init(|| match commit() {
