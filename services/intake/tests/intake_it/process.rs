@@ -19,7 +19,7 @@ use testkit::{
     assert_contains, http,
     nats::{NatsServer, ServerOptions},
     principals::token,
-    process::Process,
+    process::{Process, binary},
     sandbox::Sandbox,
     time::{soon, within},
 };
@@ -36,7 +36,7 @@ use super::{
 
 /// Starts intake on a free port.
 pub fn spawn(sandbox: &Sandbox, settings: &[(&str, &Path)]) -> Process {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_intake"));
+    let mut command = Command::new(binary("intake"));
     command.env(names::LISTEN, "127.0.0.1:0");
     command.envs(settings.iter().copied());
     sandbox.spawn("intake", command)
@@ -116,7 +116,7 @@ async fn keeps_serving_during_the_drain_period_after_sigterm() {
 #[test]
 fn command_line_arguments_do_not_start_the_service() {
     let called = |argument: &str| {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_intake"));
+        let mut command = Command::new(binary("intake"));
         let output = command.arg(argument).output().unwrap();
         let text = [output.stdout, output.stderr].map(|text| String::from_utf8(text).unwrap());
         (output.status.code(), text)

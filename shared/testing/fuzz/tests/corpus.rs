@@ -12,7 +12,7 @@ use std::{
     collections::BTreeSet,
     fs,
     panic::{AssertUnwindSafe, catch_unwind, resume_unwind},
-    path::{Path, PathBuf},
+    path::PathBuf,
     thread,
 };
 
@@ -28,7 +28,7 @@ const SEED: u64 = 11;
 const CORPUS_BYTES_MAX: usize = 1_000_000;
 
 fn corpus() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("corpus")
+    PathBuf::from("corpus")
 }
 
 /// Returns a target's inputs, sorted by name.
@@ -50,7 +50,9 @@ fn inputs(target: &Target) -> Vec<(String, Vec<u8>)> {
 /// Returns the path of the file that holds the input under test. If an input crashes the process or hangs, you can
 /// find it there. Each test has its own file, because the tests run concurrently.
 fn last_input(test: &str, target: &Target) -> PathBuf {
-    Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("fuzz-{test}-{}", target.name))
+    std::env::current_exe()
+        .unwrap()
+        .with_file_name(format!("fuzz-{test}-{}", target.name))
 }
 
 fn holds(test: &str, target: &Target, what: &str, input: &[u8]) -> Reached {

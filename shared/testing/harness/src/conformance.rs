@@ -4,7 +4,6 @@
 use std::{
     collections::BTreeMap,
     fs,
-    path::Path,
     sync::{LazyLock, OnceLock},
 };
 
@@ -53,7 +52,7 @@ static HEADERS: LazyLock<Validator> = LazyLock::new(|| {
 
 /// Reads a committed schema.
 fn published(file: &str) -> Value {
-    let schemas = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../schemas");
+    let schemas = testkit::repository_path("schemas");
     let text = fs::read_to_string(schemas.join(file));
     serde_json::from_str(&text.unwrap_or_else(|error| panic!("{file}: {error}"))).unwrap()
 }

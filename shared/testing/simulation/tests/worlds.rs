@@ -12,7 +12,7 @@
 #[path = "worlds/invariants.rs"]
 mod invariants;
 
-use std::{path::Path, sync::Arc};
+use std::sync::Arc;
 
 use expect_test::expect_file;
 use policy::verifier::PolicyEvaluator;
@@ -23,7 +23,7 @@ use simulation::{
     world,
 };
 
-/// Few enough for an unoptimized build. CI runs thousands in an optimized one.
+/// The checks `seeds` and `seeds-long` run many more, but compare fewer of them with the read model.
 const SEEDS: u64 = 60;
 
 #[test]
@@ -133,7 +133,7 @@ fn a_parse_error_reports_the_line_and_the_problem() {
 /// regenerates the transcripts.
 #[test]
 fn scenarios_match_their_expected_transcripts() {
-    let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/worlds/scenarios");
+    let directory = std::path::absolute("tests/worlds/scenarios").unwrap();
 
     let mut paths: Vec<_> = std::fs::read_dir(&directory)
         .unwrap()

@@ -39,7 +39,26 @@ pub mod stub;
 pub mod time;
 pub mod user_client;
 
+use std::path::PathBuf;
+
 #[track_caller]
 pub fn assert_contains(text: &str, part: &str) {
     assert!(text.contains(part), "`{part}` is missing from: {text}");
+}
+
+/// Resolves a path from the directory of the running test's package, which is its working directory.
+///
+/// `CARGO_MANIFEST_DIR` would compile the checkout's location into the test, so no other checkout could reuse the build.
+pub fn package_path(relative: &str) -> String {
+    let path = std::path::absolute(relative).unwrap();
+    path.to_str().unwrap().to_owned()
+}
+
+/// Resolves a path from the root of the checkout in which the test runs.
+pub fn repository_path(relative: &str) -> PathBuf {
+    let package = std::path::absolute(".").unwrap();
+    let root = package
+        .ancestors()
+        .find(|it| it.join("Cargo.lock").exists());
+    root.expect("tests run inside the checkout").join(relative)
 }

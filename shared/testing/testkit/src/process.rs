@@ -231,8 +231,7 @@ pub(crate) fn configured_path(variable: &str) -> Option<PathBuf> {
 
 /// Runs a script in `deploy` that provides a program, and returns the path that it prints.
 pub(crate) fn provided_by(script: &str) -> PathBuf {
-    let deploy = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../deploy");
-    match Command::new(deploy.join(script)).output() {
+    match Command::new(crate::repository_path(&format!("deploy/{script}"))).output() {
         Ok(output) if output.status.success() => {
             PathBuf::from(String::from_utf8_lossy(&output.stdout).trim())
         }

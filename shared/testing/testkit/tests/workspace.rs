@@ -12,7 +12,7 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     fs,
-    path::Path,
+    path::{Path, PathBuf},
     process::Command,
 };
 
@@ -68,7 +68,6 @@ fn cargo(arguments: &[&str]) -> String {
     let output = Command::new(env!("CARGO"))
         .args(arguments)
         .arg("--locked")
-        .current_dir(env!("CARGO_MANIFEST_DIR"))
         .output()
         .unwrap();
     let said = String::from_utf8_lossy(&output.stderr);
@@ -181,7 +180,7 @@ fn no_service_depends_on_another() {
 
 #[test]
 fn no_command_imports_another() {
-    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tools/controlplane/src");
+    let root = PathBuf::from("../../tools/controlplane/src");
     let commands = root.join("commands");
     let mut paths = vec![
         commands.clone(),

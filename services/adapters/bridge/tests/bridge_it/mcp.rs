@@ -15,7 +15,9 @@ use crate::{
     world::directory,
 };
 
-pub const SERVER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/bridge_it/server.sh");
+pub fn script() -> String {
+    testkit::package_path("tests/bridge_it/server.sh")
+}
 
 /// The faulty server. Its tools are imported before they misbehave.
 struct Faulty {
@@ -27,7 +29,7 @@ impl Faulty {
     async fn attached() -> Self {
         let directory = directory();
         let calls = directory.path().join("calls");
-        let command = ["sh", SERVER, calls.to_str().unwrap()];
+        let command = ["sh", &script(), calls.to_str().unwrap()];
         let server = McpServer::Process(Process {
             command: command.map(str::to_owned).into(),
             directory: None,

@@ -6,12 +6,12 @@ use bridge::file::{McpClient, McpTools, Tools};
 use serde_json::json;
 
 use crate::{
-    mcp::SERVER,
+    mcp::script,
     served::{Served, discover},
 };
 
 pub async fn local_server(configure: impl FnOnce(&mut McpTools)) -> Served {
-    let server = json!({ "process": { "command": ["sh", SERVER, "/dev/null"] } });
+    let server = json!({ "process": { "command": ["sh", &script(), "/dev/null"] } });
     let Tools::Mcp(mut tools) = discover(server).await else {
         panic!("not an MCP server");
     };

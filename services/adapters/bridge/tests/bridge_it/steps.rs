@@ -8,7 +8,7 @@ use testkit::process::Process;
 use crate::{
     api::Api,
     cli::{edit_json, run},
-    mcp::{SERVER, calls},
+    mcp::{calls, script},
     world::{World, command},
 };
 
@@ -33,7 +33,7 @@ pub async fn approved(world: &World, action: &str) -> String {
 pub fn import_mcp(world: &World, version: &str) {
     let out = world.directory.path().to_str().unwrap();
     let options = ["--install", "--skill-version", version, "--out", out];
-    let server = ["sh", SERVER, &world.scratch("calls")];
+    let server = ["sh", &script(), &world.scratch("calls")];
     world.ask(&[&["skill", "import", "mcp"], &options[..], &server].concat());
 }
 
@@ -163,7 +163,15 @@ async fn a_relative_path_in_a_command_works_from_another_directory() {
     fs::write(here.join("calls"), "").unwrap();
     let context = world.path("context.json");
     let mut import = command(&["--context", context.to_str().unwrap()]);
-    import.args(["skill", "import", "mcp", "--install", "sh", SERVER, "calls"]);
+    import.args([
+        "skill",
+        "import",
+        "mcp",
+        "--install",
+        "sh",
+        &script(),
+        "calls",
+    ]);
     run(import.current_dir(here)).exits(0);
 
     let _bridge = bridge(&world, "mcp", &here.join("faulty.bridge.json")).await;

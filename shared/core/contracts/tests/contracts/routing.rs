@@ -1,6 +1,6 @@
 //! The routing of requests to services.
 
-use std::{collections::BTreeSet, fs, path::Path};
+use std::{collections::BTreeSet, fs, path::PathBuf};
 
 use contracts::registry::{Kind, OperationName, RESOURCES, routing};
 
@@ -16,9 +16,7 @@ fn the_ingress_examples_list_every_query() {
         })
         .collect();
     for example in ["nginx.conf", "http-route.yaml"] {
-        let file = Path::new(env!("CARGO_MANIFEST_DIR"))
-            .join("../../../deploy/ingress")
-            .join(example);
+        let file = PathBuf::from("../../../deploy/ingress").join(example);
         let text = fs::read_to_string(file).unwrap();
         let named: BTreeSet<String> = text
             .split_whitespace()

@@ -52,7 +52,7 @@ impl Sample {
 }
 
 fn folder() -> PathBuf {
-    PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("tests/contracts/samples")
+    PathBuf::from("tests/contracts/samples")
 }
 
 fn sample(event: EventName) -> Sample {

@@ -185,9 +185,7 @@ fn assert_committed(folder: &str, schemas: impl IntoIterator<Item = (impl Displa
         reason = "an environment variable enables update mode"
     )]
     let update = std::env::var("UPDATE_EXPECT").is_ok_and(|value| value == "1");
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR"))
-        .join("../../../schemas")
-        .join(folder);
+    let folder = PathBuf::from("../../../schemas").join(folder);
     let committed = committed(&folder);
     let mut differing = Vec::new();
     for (name, schema) in &files {

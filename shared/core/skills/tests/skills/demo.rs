@@ -29,9 +29,7 @@ use skills::{
 use crate::case::{NOW, at, trusting};
 
 fn demo(path: &str) -> PathBuf {
-    PathBuf::from(env!("CARGO_MANIFEST_DIR"))
-        .join("../../../deploy/demo")
-        .join(path)
+    PathBuf::from("../../../deploy/demo").join(path)
 }
 
 fn read(path: &str) -> Value {

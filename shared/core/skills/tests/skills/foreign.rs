@@ -256,7 +256,7 @@ fn keys_are_ordered_as_locale_compare_orders_them_or_not_at_all() {
 /// If Node.js is installed, it confirms every case in the table.
 #[test]
 fn the_table_matches_what_node_generates() {
-    let script = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("tests/skills/foreign/make.mjs");
+    let script = PathBuf::from("tests/skills/foreign/make.mjs");
     match Command::new("node").arg(script).arg("--check").output() {
         Ok(output) => assert!(
             output.status.success(),

@@ -130,7 +130,7 @@ fn described(name: &str) -> Option<Description> {
 }
 
 pub fn repository() -> PathBuf {
-    PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../../..")
+    std::path::absolute("../../..").unwrap()
 }
 
 #[test]

@@ -869,10 +869,7 @@ pub fn sample(name: EventName, world: &World) -> Event {
 
 /// Returns the sample of the `contracts` crate, for an event that is unrelated to the state of an execution.
 fn committed_sample(name: EventName) -> Event {
-    let file = format!(
-        "{}/../contracts/tests/contracts/samples/{name}.json",
-        env!("CARGO_MANIFEST_DIR")
-    );
+    let file = testkit::package_path(&format!("../contracts/tests/contracts/samples/{name}.json"));
     let mut sample: serde_json::Value =
         serde_json::from_slice(&std::fs::read(file).unwrap()).unwrap();
     Event::from_json(name, sample["json"].take()).unwrap()

@@ -10,7 +10,7 @@ use crate::{
 };
 
 pub fn demo(path: &str) -> String {
-    format!("{}/../../../deploy/demo/{path}", env!("CARGO_MANIFEST_DIR"))
+    testkit::package_path(&format!("../../../deploy/demo/{path}"))
 }
 
 /// Installs a skill of the demo under the publisher that `up` trusts, and returns the manifest's path.
@@ -311,10 +311,7 @@ fn a_new_skill_project_contains_every_module_of_its_sdk() {
             project.to_str().unwrap(),
         ])
         .exits(0);
-        let sdk = format!(
-            "{}/../../sdk/{language}/{modules}",
-            env!("CARGO_MANIFEST_DIR")
-        );
+        let sdk = testkit::package_path(&format!("../../sdk/{language}/{modules}"));
         for module in fs::read_dir(sdk).unwrap().map(Result::unwrap) {
             let copy = project
                 .join("vendor")
