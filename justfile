@@ -1,10 +1,10 @@
 # Shortcuts. Each recipe only runs the commands shown, so `just` is optional.
 
-# Run the checks that your changes can affect
+# Run the part of the gate that your changes can affect; `just check full` includes the long checks
 check *args:
     .ci/run --changed {{args}}
 
-# Run everything that a change must pass
+# Run the gate, which every change must pass; `just ci full` runs every check
 ci *args:
     .ci/run {{args}}
 
@@ -44,8 +44,10 @@ generate:
 dist:
     cargo build --profile dist --bin controlplane --features jemalloc
 
-# Check the binary that is packaged, which has jemalloc and no failpoints
-release-check: dist
+# Build the packaged binary from nothing, and check it. It has jemalloc and no failpoints
+release-check:
+    cargo clean --profile dist
+    just dist
     target/dist/controlplane demo --once --all
     python3 shared/testing/check/packages.py wheel archive chart --binary target/dist/controlplane
 

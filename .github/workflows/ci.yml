@@ -12,9 +12,34 @@ concurrency:
   group: ci-${{ github.ref }}
   cancel-in-progress: true
 
+env:
+  CACHED_PATHS: |
+    ~/.cache/control-plane
+    ~/.cargo/registry
+
 jobs:
-  check:
-    name: ${{ matrix.group }}
+  gate:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v5
+      - uses: ./.github/actions/toolchains
+      # The entries inside this cache are checked by content, so an older cache is safe to start from.
+      - uses: actions/cache@v4
+        with:
+          path: ${{ env.CACHED_PATHS }}
+          key: checks-${{ github.sha }}
+          restore-keys: checks-
+      - run: .ci/run
+      - if: always()
+        uses: actions/upload-artifact@v4
+        with:
+          name: gate
+          path: target/ci
+
+  full:
+    name: full ${{ matrix.group }}
+    needs: gate
     runs-on: ubuntu-24.04
     timeout-minutes: 60
     strategy:
@@ -23,25 +48,19 @@ jobs:
         group: [static, tests, simulation, end-to-end]
     steps:
       - uses: actions/checkout@v5
-      - uses: actions/setup-python@v6
+      - uses: ./.github/actions/toolchains
+      - uses: actions/cache/restore@v4
         with:
-          python-version: "3.11"
-      - uses: actions/setup-node@v5
+          path: ${{ env.CACHED_PATHS }}
+          key: checks-${{ github.sha }}
+      # With the gate's results, `--failed` runs only the other checks.
+      - uses: actions/download-artifact@v5
         with:
-          node-version: "20"
-      # rustup installs the toolchain that rust-toolchain.toml names.
-      - run: rustup toolchain install
-      # Each entry inside this cache has its own key, so an older cache is safe to start from.
-      - uses: actions/cache@v4
-        with:
-          path: |
-            ~/.cache/control-plane
-            ~/.cargo/registry
-          key: ${{ matrix.group }}-${{ hashFiles('Cargo.toml', 'Cargo.lock', 'rust-toolchain.toml', '**/package-lock.json', '**/*requirements.txt') }}
-          restore-keys: ${{ matrix.group }}-
-      - run: .ci/run ${{ matrix.group }}
-      - if: failure()
+          name: gate
+          path: target/ci
+      - run: .ci/run full ${{ matrix.group }} --failed
+      - if: always()
         uses: actions/upload-artifact@v4
         with:
-          name: logs-${{ matrix.group }}
-          path: target/ci/*.log
+          name: full-${{ matrix.group }}
+          path: target/ci

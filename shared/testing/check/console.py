@@ -25,6 +25,10 @@ CONSOLE = ROOT / "services" / "adapters" / "console"
 # The console imports these generated types by relative path, so the copy keeps the repository layout.
 API_TYPES = ROOT / "shared" / "sdk" / "typescript" / "src" / "operations.ts"
 
+# The story that every change must pass. The part `stories` has the others.
+FIRST_STORY = "approver"
+PARTS = ("source", "first-story", "stories", "walk")
+
 WITHIN_S = 900
 DIGEST = "sha256:" + "0" * 64
 # A skill that moves money. The browser test approves none of its steps, so it needs no worker.
@@ -146,24 +150,31 @@ def main() -> int:
     parser.add_argument("--binaries", type=Path, metavar="DIR", default=DEBUG_BUILD,
         help="directory that contains `controlplane` (default: target/debug)")  # fmt: skip
     parser.add_argument("--pictures", type=Path, metavar="DIR", help="save a screenshot of every page here")
+    parser.add_argument("parts", nargs="*", metavar="PART", default=PARTS, help=f"run only these: {', '.join(PARTS)}")
     options = parser.parse_args()
+    if unknown := [it for it in options.parts if it not in PARTS]:
+        parser.error(f"unknown part `{unknown[0]}`: use {', '.join(PARTS)}")
     if not node("the console"):
         print("install Node.js to check the console", file=sys.stderr)
         return 2
-    if not has_chromium():
+    if options.parts != ["source"] and not has_chromium():
         print("install Chromium to check the console", file=sys.stderr)
         return 2
     pictures = options.pictures and options.pictures.resolve()
     with tempfile.TemporaryDirectory(prefix="console-") as root:
         check = Check(options.binaries.resolve(), pictures, Path(root).resolve())
-        stories = sorted(file.stem for file in (CONSOLE / "e2e" / "stories").glob("*.mjs"))
-        parts: list[tuple[str, Callable[[], None]]] = [
-            ("dependencies install", check.install),
-            ("type checks, lint and unit tests pass", check.source),
-            ("the committed build is up to date", check.built),
-            *((f"the story `{name}` passes", partial(check.story, name)) for name in stories),
-            ("end-to-end browser tests pass", check.walk),
-        ]
+        names = sorted(file.stem for file in (CONSOLE / "e2e" / "stories").glob("*.mjs"))
+        stories = {name: (f"the story `{name}` passes", partial(check.story, name)) for name in names}
+        by_name: dict[str, list[tuple[str, Callable[[], None]]]] = {
+            "source": [
+                ("type checks, lint and unit tests pass", check.source),
+                ("the committed build is up to date", check.built),
+            ],
+            "first-story": [stories[FIRST_STORY]],
+            "stories": [story for name, story in stories.items() if name != FIRST_STORY],
+            "walk": [("end-to-end browser tests pass", check.walk)],
+        }
+        parts = [("dependencies install", check.install), *(part for name in options.parts for part in by_name[name])]
         return 0 if run_parts(parts, check.processes) else 1
 
 

@@ -22,6 +22,11 @@ AFFECT_EVERYTHING = (
     "shared/testing/check/dependencies.py",
     "shared/testing/check/harness.py",
 )
+CLI = "controlplane"
+SYSTEM_TESTS = "system"
+# The binary contains every crate, but a test that runs `up` uses only the services and these parts of it.
+SERVICES = {"intake", "planner", "verifier", "executor", "projector", "notifier"}
+UP = {CLI, "local", "gateway", "ops", "client", "terminal"}
 
 
 @dataclass(frozen=True)
@@ -31,6 +36,8 @@ class Crate:
     # Workspace crates that its library uses, and those that only its tests use.
     uses: frozenset[str]
     tests_use: frozenset[str]
+    # Whether its tests start the `controlplane` binary, as a setting for the crate's own code.
+    runs_cli: bool
 
 
 @dataclass(frozen=True)
@@ -39,6 +46,8 @@ class Change:
     # The crates whose compiled code can differ, and those whose tests must run. The second set includes the first.
     built: frozenset[str]
     tested: frozenset[str]
+    # The changed sources of the `controlplane` binary and of the system tests.
+    system_sources: frozenset[str] = frozenset()
 
     def touches(self, *patterns: str) -> bool:
         """Returns True if a changed path matches a pattern, in which `*` also matches `/`."""
@@ -68,7 +77,10 @@ def workspace_crates() -> list[Crate]:
         directory = Path(package["manifest_path"]).parent.relative_to(ROOT)
         uses = frozenset(it["name"] for it in own if it["kind"] != "dev")
         tests_use = frozenset(it["name"] for it in own if it["kind"] == "dev")
-        crates.append(Crate(package["name"], str(directory), uses, tests_use | binaries_started(ROOT / directory)))
+        started = binaries_started(ROOT / directory)
+        runs_cli = CLI in started
+        tests_use |= (started - {CLI}) | (SERVICES if runs_cli else set())
+        crates.append(Crate(package["name"], str(directory), uses, tests_use, runs_cli))
     return crates
 
 
@@ -78,7 +90,7 @@ def binaries_started(crate: Path) -> set[str]:
     started = set(re.findall(r'\bbinary\("(\w+)"\)', text))
     # The harness's `world` runs `controlplane up`.
     if re.search(r"\bharness::(\{[^}]*)?\bworld\b", text):
-        started.add("controlplane")
+        started.add(CLI)
     return started
 
 
@@ -92,19 +104,33 @@ def analyze(paths: Sequence[str], crates: Sequence[Crate], references: Iterable[
         if any(path == target or path.startswith(f"{target}/") for path in paths):
             sources.add(source)
 
-    built: set[str] = set()
+    edited: set[str] = set()
     tested: set[str] = set()
+    system_sources = {"Cargo.lock"} & sources
+    in_system = dependencies_of({CLI, *next(it.tests_use for it in crates if it.name == SYSTEM_TESTS)}, crates)
     for crate in crates:
         prefix = f"{crate.directory}/"
-        inside = [path.removeprefix(prefix) for path in sources if path.startswith(prefix)]
+        inside = {path for path in sources if path.startswith(prefix) and not path.endswith("/README.md")}
+        code = {path for path in inside if not path.startswith(f"{prefix}tests/") and not path.endswith(".py")}
         if inside:
             tested.add(crate.name)
-        if any(not path.startswith("tests/") and not path.endswith(".py") for path in inside):
-            built.add(crate.name)
-    if "Cargo.lock" in paths:
-        built = {crate.name for crate in crates}
+        if code:
+            edited.add(crate.name)
+        if crate.name == SYSTEM_TESTS:
+            system_sources |= inside
+        elif crate.name in in_system:
+            system_sources |= code
+    built = {crate.name for crate in crates} if "Cargo.lock" in paths else set(edited)
 
     while dependents := {crate.name for crate in crates if crate.uses & built} - built:
         built |= dependents
-    tested |= built | {crate.name for crate in crates if crate.tests_use & built}
-    return Change(tuple(paths), frozenset(built), frozenset(tested))
+    tested |= built | {crate.name for crate in crates if crate.tests_use & built or (crate.runs_cli and edited & UP)}
+    return Change(tuple(paths), frozenset(built), frozenset(tested), frozenset(system_sources))
+
+
+def dependencies_of(names: set[str], crates: Sequence[Crate]) -> set[str]:
+    """Returns the crates with everything that their libraries use."""
+    found = set(names)
+    while more := {used for crate in crates if crate.name in found for used in crate.uses} - found:
+        found |= more
+    return found

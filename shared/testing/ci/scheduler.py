@@ -5,11 +5,13 @@ import enum
 import os
 import signal
 import subprocess
+import sys
 import time
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
+REAPER = Path(__file__).with_name("reaper.py")
 # A step exits with this code if this machine cannot run it.
 SKIPPED_EXIT_CODE = 77
 # Linux can share the processors equally among sessions, and then applies `nice` only within each session.
@@ -105,7 +107,7 @@ class Scheduler:
         return step.load is not Load.SERVERS or servers < self.servers_max
 
     def start(self, step: Step) -> None:
-        command = ["bash", "-euo", "pipefail", "-c", step.command]
+        command = [sys.executable, "-S", str(REAPER), "bash", "-euo", "pipefail", "-c", step.command]
         if step.load is Load.IDLE:
             command = ["sh", "-c", LOWEST_PRIORITY, "sh", *command]
         with self.log(step).open("wb") as log:

@@ -1,8 +1,10 @@
-"""Everything that a change must pass, and the changes that can affect each step."""
+"""Every check, its tier, and the changes that can affect it."""
 
+import enum
 from collections.abc import Callable
 from dataclasses import dataclass
 
+import areas
 from changes import Change
 from scheduler import Load, Step
 
@@ -10,9 +12,21 @@ CHECK = "python3 shared/testing/check"
 # Every Cargo command selects the same packages and features. Any difference would compile crates again.
 SELECTION = "--locked --workspace --features failpoints"
 NEXTEST = f'"$({CHECK}/dependencies.py cargo-nextest)" nextest'
-SIMULATION_SEEDS = 2000
-# The number of seeds after a change, unless it touches the pure core or the simulation itself.
-SIMULATION_SEEDS_QUICK = 100
+COMPILED = "python3 shared/testing/ci/compiled.py"
+CONSOLE = ("services/adapters/console/*", "shared/sdk/typescript/src/operations.ts", "*/check/console.py")
+GATE_SEEDS = 200
+FULL_SEEDS = 2000
+# The end-to-end checks of the gate. Each is short, and covers a path that most users take.
+GATE_STORIES = ("browser", "project", "released-project", "tutorials", "clients", "sdk", "demo")
+
+
+class Tier(enum.IntEnum):
+    # What every change must pass.
+    GATE = enum.auto()
+    # What finished work must pass, in addition.
+    FULL = enum.auto()
+    # Campaigns that take hours, and run only by name.
+    SOAK = enum.auto()
 
 
 @dataclass(frozen=True)
@@ -20,6 +34,7 @@ class Check:
     step: Step
     group: str
     is_affected: Callable[[Change], bool]
+    tier: Tier = Tier.GATE
 
 
 def paths(*patterns: str) -> Callable[[Change], bool]:
@@ -37,7 +52,7 @@ def has_simulation(change: Change) -> bool:
 def preparation() -> list[Step]:
     """Returns the steps that run only for the checks that need them."""
     return [
-        Step("restore", "python3 shared/testing/ci/compiled.py restore", Load.LIGHT),
+        Step("restore", f"{COMPILED} restore", Load.LIGHT),
         Step("build", f"cargo build --quiet {SELECTION} --bins", Load.LIGHT, ("restore",)),
         Step("broker", "deploy/get-nats-server", Load.LIGHT),
         Step("postgres", "deploy/get-postgres && deploy/get-pgbouncer", Load.LIGHT),
@@ -50,9 +65,8 @@ def preparation() -> list[Step]:
             f"{NEXTEST} list --cargo-quiet {SELECTION} --list-type binaries-only --message-format json"
             " > target/ci/binaries.json\n"
             "cargo metadata --locked --format-version=1 --all-features > target/ci/metadata.json",
-            Load.IDLE,
+            Load.LIGHT,
             ("build",),
-            after=("save-build",),
         ),
     ]
 
@@ -62,55 +76,64 @@ def static_checks() -> list[Check]:
         return Check(Step(name, command, Load.LIGHT), "static", is_affected)
 
     deny = f'"$({CHECK}/dependencies.py cargo-deny)" --log-level error check --config .config/deny.toml'
-    lints = f"cargo clippy --quiet --keep-going {SELECTION} --all-targets -- -D warnings"
+    # `--all-targets` would check every library again as a benchmark.
+    lints = f"cargo clippy --quiet --keep-going {SELECTION} --lib --bins --tests --examples -- -D warnings"
     planted = "python3 shared/testing/simulation/planted.py --check"
     alerts = Step("alerts", f"{CHECK}/alerts.py", Load.LIGHT, after=("postgres", "chromium"))
     return [
         check("format", "cargo fmt --all --check", paths("*.rs", ".rustfmt.toml")),
         check("plain-code", f"{CHECK}/plain_code.py", paths("*.rs", "*/plain_code.py")),
         check("python", f"{CHECK}/python.py", paths("*.py", "*requirements.txt", ".mypy.ini", ".ruff.toml")),
-        check("runner", "python3 -m unittest discover --start-directory shared/testing/ci", paths()),
+        check("runner", "python3 -m unittest discover --start-directory shared/testing/ci",
+              paths("*/Cargo.toml", f"{areas.TESTS}/main.rs")),
         # Any moved file can break a link.
         check("links", f"{CHECK}/manual.py links", paths("*")),
         check("licenses", f"{deny} licenses bans sources", paths("Cargo.lock", "*/Cargo.toml")),
+        check("console-source", f"{CHECK}/console.py source", paths(*CONSOLE)),
         Check(alerts, "static", paths("deploy/prometheus/*", "*/check/alerts.py", "*/check/debian.py")),
         Check(
-            Step("lints", lints, Load.IDLE, ("restore",), after=("save-build", "build-tests")),
+            Step("lints", lints, Load.IDLE, ("restore",), after=("save-build",)),
             "static",
             lambda change: has_rust(change) or change.touches(".clippy.toml"),
         ),
         Check(
-            Step("planted", planted, Load.IDLE, ("restore",), after=("save-build", "build-tests", "lints")),
+            Step("planted", planted, Load.IDLE, ("restore",), after=("save-build", "save")),
             "static",
             lambda change: has_simulation(change) or change.touches("*/planted.py"),
+            Tier.FULL,
         ),
-    ]
+    ]  # fmt: skip
 
 
 def rust_tests(change: Change | None) -> list[Check]:
-    only = "all()" if change is None else " | ".join(f"package(={name})" for name in sorted(change.tested))
-    tests = (
-        "export CONTROL_PLANE_POSTGRES_BIN=$(deploy/get-postgres)\n"
-        "export CONTROL_PLANE_NATS_SERVER=${CONTROL_PLANE_NATS_SERVER:-$(deploy/get-nats-server)}\n"
-        f"{NEXTEST} run --binaries-metadata target/ci/binaries.json --cargo-metadata target/ci/metadata.json"
-        f" --no-tests pass --filterset '{only}'"
-    )
-    if change is not None:
-        # Most tests wait, and here no long simulation uses the idle time.
-        tests += " --test-threads 8"
+    def nextest(name: str, profile: str, tests: str, after: tuple[str, ...] = ()) -> Step:
+        only = f"'{tests}'" if change is None else f"'{tests} & ({areas.filterset(change)})' --no-tests pass"
+        command = (
+            "export CONTROL_PLANE_POSTGRES_BIN=$(deploy/get-postgres)\n"
+            "export CONTROL_PLANE_NATS_SERVER=${CONTROL_PLANE_NATS_SERVER:-$(deploy/get-nats-server)}\n"
+            f"{NEXTEST} run --binaries-metadata target/ci/binaries.json --cargo-metadata target/ci/metadata.json"
+            f" --profile {profile} --ignore-default-filter --filterset {only}"
+        )
+        return Step(name, command, needs=("build-tests", "broker", "postgres"), after=after)
+
     listed = f"{CHECK}/tests.py < target/ci/binaries.json"
     return [
-        Check(Step("nextest", tests, needs=("build-tests", "broker", "postgres")), "tests", has_rust),
+        Check(nextest("nextest", "gate", "default()"), "tests", has_rust),
+        Check(nextest("nextest-long", "long", "(not default())", after=("nextest",)), "tests", has_rust, Tier.FULL),
         Check(Step("test-list", listed, Load.LIGHT, ("build-tests",)), "tests", has_rust),
     ]
 
 
-def simulation(change: Change | None) -> Check:
-    is_thorough = change is None or change.touches("shared/core/*", "shared/testing/simulation/*")
-    seeds = SIMULATION_SEEDS if is_thorough else SIMULATION_SEEDS_QUICK
-    # The tests wait for their build, so that goes first.
-    step = Step("seeds", f"target/debug/simulation --seeds {seeds}", Load.IDLE, ("build",), after=("build-tests",))
-    return Check(step, "simulation", has_simulation)
+def simulation() -> list[Check]:
+    def check(name: str, options: str, tier: Tier) -> Check:
+        # The tests wait for their build, so that goes first.
+        step = Step(name, f"target/debug/simulation {options}", Load.IDLE, ("build",), after=("build-tests",))
+        return Check(step, "simulation", has_simulation, tier)
+
+    return [
+        check("seeds", f"--seeds {GATE_SEEDS}", Tier.GATE),
+        check("seeds-long", f"--from {GATE_SEEDS} --seeds {FULL_SEEDS - GATE_SEEDS}", Tier.FULL),
+    ]
 
 
 def end_to_end() -> list[Check]:
@@ -119,16 +142,21 @@ def end_to_end() -> list[Check]:
     def check(name: str, command: str, *patterns: str, needs: tuple[str, ...] = ()) -> Check:
         script = next((word for word in command.split() if word.endswith(".py")), None)
         own = [f"{script.removesuffix('.py')}*"] if script else []
-        return Check(Step(name, command, needs=("build", "broker", *needs)), "end-to-end", paths(*own, *patterns))
+        # Building the tests links the binary again if Git's state has changed, which would break a running `up`.
+        step = Step(name, command, needs=("build", "broker", *needs), after=("build-tests",))
+        return Check(step, "end-to-end", paths(*own, *patterns), Tier.GATE if name in GATE_STORIES else Tier.FULL)
 
     chaos = ("shared/testing/chaos/*", "shared/runtime/journal/src/*", "shared/runtime/host/src/*")
-    agents = ("services/adapters/mcp/src/*", "services/adapters/bridge/src/*", "*/check/tools*", "*/check/approver.py", "*/sandbox.py")
+    agents = ("services/adapters/mcp/src/*", "services/adapters/bridge/src/*", "*/check/tools*",
+              "*/check/approver.py", "*/sandbox.py")  # fmt: skip
+    hook = ("services/adapters/hook/*", "*/src/commands/hook*")
+    gateway = "services/gateway/src/*"
     sdk = "shared/sdk/*"
     local = "shared/tools/local/src/*"
     examples = "*/check/example_clients.py"
     return [
-        check("console", f"{CHECK}/console.py", "services/adapters/console/*", "shared/sdk/typescript/src/operations.ts",
-              "deploy/production/provider.py", needs=("chromium",)),
+        check("console", f"{CHECK}/console.py stories walk", *CONSOLE, gateway, "deploy/production/provider.py",
+              needs=("chromium",)),
         check("chaos", "python3 shared/testing/chaos/chaos.py --short --seed 1", *chaos, "services/executor/src/*",
               needs=("postgres",)),
         check("published", f"{CHECK}/published.py", "schemas/http/*", "schemas/nats/*", "shared/runtime/edge/src/*",
@@ -136,7 +164,7 @@ def end_to_end() -> list[Check]:
         check("recovery", "python3 shared/testing/chaos/recovery.py", *chaos, local, "shared/runtime/storage/*",
               "shared/tools/ops/src/*", "services/projector/src/backup.rs", needs=("seaweedfs",)),
         check("frameworks", f"{CHECK}/frameworks.py", *agents, sdk, "deploy/demo/local-tools/*"),
-        check("accounts", f"{CHECK}/accounts.py", *agents, local, "shared/runtime/auth/src/*",
+        check("accounts", f"{CHECK}/accounts.py", *agents, local, gateway, "shared/runtime/auth/src/*",
               "services/adapters/console/src/*/accounts*", needs=("chromium",)),
         check("tool-sign-in", f"{CHECK}/tool_sign_in.py", "services/adapters/bridge/src/*", "*/check/notes_server/*",
               "*/check/hosted_notes.py", "*/check/bridge_caller.py"),
@@ -146,7 +174,8 @@ def end_to_end() -> list[Check]:
         check("skill-projects", f"{CHECK}/skill_projects.py", sdk, examples, "shared/tools/local/src/skill_project*"),
         check("tutorials", f"{CHECK}/manual.py tutorials", "shared/docs/start/*", examples,
               "shared/tools/controlplane/src/*"),
-        check("project", f"{CHECK}/project_story.py", *agents, local, "shared/tools/project/src/*",
+        check("browser", f"{CHECK}/console.py first-story", *CONSOLE, gateway, needs=("chromium",)),
+        check("project", f"{CHECK}/project_story.py", *agents, local, gateway, "shared/tools/project/src/*",
               "shared/tools/controlplane/src/*"),
         check("sdk", "python3 shared/sdk/check.py", sdk, "schemas/http/*", "deploy/sdk",
               "deploy/demo/clients/desk.json"),
@@ -156,22 +185,22 @@ def end_to_end() -> list[Check]:
               "shared/docs/guides/adoption*", "shared/docs/guides/clients.md", "services/intake/src/*"),
         check("processes", f"{CHECK}/example_processes.py", "deploy/demo/processes/*", sdk, examples,
               "shared/docs/guides/processes.md", "shared/core/compiler/src/*"),
-        check("channels", f"{CHECK}/channel_stories.py", "*/check/channels/*", "services/adapters/channels/*", "*/channels.rs",
-              "*/thread.rs", "shared/runtime/auth/src/slack.rs"),
+        check("channels", f"{CHECK}/channel_stories.py", "*/check/channels/*", "services/adapters/channels/*",
+              "*/channels.rs", "*/thread.rs", "shared/runtime/auth/src/slack.rs", gateway),
         check("slack", f"{CHECK}/slack_approvals.py", "*/check/slack/*", "*/check/tools.py", "services/notifier/src/*",
               "services/intake/src/slack*"),
-        check("hook", f"{CHECK}/hook.py", "*/check/coding_agents/*", "*/check/tools.py", "*/src/commands/hook*"),
+        check("hook", f"{CHECK}/hook.py", "*/check/coding_agents/*", "*/check/tools.py", *hook),
         check("recordings", "python3 -m unittest discover --start-directory shared/tools/bench/recordings",
-              "shared/tools/bench/recordings*", "*/check/tools.py", "*/src/commands/hook*", "shared/core/shell/*"),
+              "shared/tools/bench/recordings*", "*/check/tools.py", *hook, "shared/core/shell/*"),
         check("http-api", f"{CHECK}/tools.py", *agents),
         check("costs", "python3 shared/tools/bench/costs.py", "shared/tools/bench/*", "services/*/src/*.rs",
               "shared/core/*", "shared/runtime/*"),
+        check("released-project", f"{CHECK}/released_project.py", *agents, local, "shared/tools/project/src/*"),
         check("demo", "target/debug/controlplane demo --once --all", "deploy/demo/*", local),
     ]  # fmt: skip
 
 
 def soak() -> list[Check]:
-    """Returns the long campaigns, which run only if they are named."""
     optimized = f"cargo build --quiet --profile quick {SELECTION} --bin simulation"
     seeds = f"{optimized}\ntarget/quick/simulation --seeds 10000 --no-holes"
     campaigns = [
@@ -180,12 +209,23 @@ def soak() -> list[Check]:
         # It replaces the simulation's binary with one that has the bugs.
         Step("soak-planted", "python3 shared/testing/simulation/planted.py", Load.IDLE, after=("soak-seeds",)),
     ]
-    return [Check(step, "soak", lambda _: True) for step in campaigns]
+    return [Check(step, "soak", lambda _: True, Tier.SOAK) for step in campaigns]
 
 
 def checks(change: Change | None = None) -> list[Check]:
-    """Returns all checks, in order of priority. A change narrows the tests and the simulation."""
-    return [*static_checks(), *rust_tests(change), simulation(change), *end_to_end()]
+    """Returns all checks, in order of priority. A change narrows the Rust tests."""
+    return [*static_checks(), *rust_tests(change), *simulation(), *end_to_end(), *soak()]
+
+
+def select(names: set[str], tier: Tier, change: Change | None = None) -> list[Check]:
+    """Returns a tier's checks, or those in the named groups. A check or campaign that is named runs in any tier."""
+
+    def is_requested(check: Check) -> bool:
+        if check.step.name in names or (check.tier is Tier.SOAK and check.group in names):
+            return True
+        return check.tier <= tier and (not names or check.group in names)
+
+    return [check for check in checks(change) if is_requested(check) and (change is None or check.is_affected(change))]
 
 
 def plan(selected: list[Check], *, install_ahead: bool) -> list[Step]:
@@ -197,11 +237,11 @@ def plan(selected: list[Check], *, install_ahead: bool) -> list[Step]:
     names = {step.name for step in steps}
     if install_ahead:
         steps.append(Step("install", f"{CHECK}/dependencies.py packages", Load.LIGHT))
-    save = "python3 shared/testing/ci/compiled.py save"
+    save = f"{COMPILED} save"
     if "build" in names:
         # A run that is stopped before its end must still shorten the next one.
-        steps.append(Step("save-build", save, Load.LIGHT, ("build",)))
-    if names & {"build-tests", "lints"}:
+        steps.append(Step("save-build", save, Load.LIGHT, ("build",), after=("build-tests",)))
+    if "lints" in names:
         # An error in our own code leaves the dependencies valid.
-        steps.append(Step("save", save, Load.LIGHT, ("restore",), after=("build-tests", "lints", "planted")))
+        steps.append(Step("save", save, Load.LIGHT, ("restore",), after=("lints",)))
     return steps

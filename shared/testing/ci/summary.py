@@ -5,6 +5,7 @@ from collections.abc import Callable
 from pathlib import Path
 
 from scheduler import Outcome, Result, Step
+from timing import step_times
 
 # A CI service may keep only the end of the output, so the failed steps' last lines are repeated there. They share
 # this number of lines, which leaves room for the table of steps in the last 190.
@@ -12,16 +13,8 @@ EXCERPT_LINES = 130
 EXCERPT_LINE_CHARS = 400
 
 
-def print_times(results: list[Result], elapsed_s: float) -> None:
-    print(f"\n{'step':<16}{'start':>7}{'time':>7}{'CPU':>7}")
-    for result in sorted(results, key=lambda result: result.began_s):
-        times = "".join(f"{duration(it):>7}" for it in (result.began_s, result.elapsed_s, result.cpu_s))
-        print(f"{result.step.name:<16}{times}  {result.outcome.value}")
-    print(f"{'total':<23}{duration(elapsed_s):>7}{duration(sum(result.cpu_s for result in results)):>7}\n")
-
-
 def summarize(results: list[Result], elapsed_s: float, log: Callable[[Step], Path]) -> None:
-    print_times(results, elapsed_s)
+    print(f"\n{step_times(results, elapsed_s)}")
     print_failures({it.step.name: log(it.step) for it in results if it.outcome is Outcome.FAILED})
     count = Counter(result.outcome for result in results)
     failed = count[Outcome.FAILED] + count[Outcome.BLOCKED]
@@ -39,8 +32,3 @@ def print_failures(logs: dict[str, Path]) -> None:
         print(f"=== {name} failed. The end of target/ci/{logs[name].name}:")
         for line in lines[name][len(lines[name]) - count :]:
             print(line if len(line) <= EXCERPT_LINE_CHARS else f"{line[:EXCERPT_LINE_CHARS]}…")
-
-
-def duration(seconds: float) -> str:
-    minutes, rest = divmod(round(seconds), 60)
-    return f"{minutes}:{rest:02}"

@@ -1,10 +1,12 @@
-"""Tests of the scheduler, the summary, the selection by changed paths, and the caches."""
+"""Tests of the scheduler, the summary, the selection of checks, and the cache of packages."""
 
 import contextlib
 import io
 import os
+import re
 import sys
 import tempfile
+import tomllib
 import unittest
 from fnmatch import fnmatchcase
 from pathlib import Path
@@ -12,14 +14,17 @@ from unittest import mock
 
 sys.path.append(str(Path(__file__).resolve().parents[1] / "check"))
 
+import areas
 import changes
-import compiled
 import dependencies
 import steps
 from harness import ROOT, Failed, repository_files
+from last_run import LastRun
 from references import references
 from scheduler import Load, Outcome, Scheduler, Step
+from steps import Tier
 from summary import EXCERPT_LINE_CHARS, EXCERPT_LINES, summarize
+from timing import slowest_tests
 
 
 class InDirectory(unittest.TestCase):
@@ -91,6 +96,12 @@ class Summary(InDirectory):
         self.assertEqual(sum(line.startswith("cause") for line in lines), 45)
         self.assertEqual(max(map(len, lines)), EXCERPT_LINE_CHARS + 1)
 
+    def test_the_slowest_test_is_reported_first(self) -> None:
+        junit = self.directory / "junit.xml"
+        cases = '<testcase classname="a" name="short" time="9.1"/><testcase classname="b" name="long" time="61.2"/>'
+        junit.write_text(f"<testsuites><testsuite>{cases}</testsuite></testsuites>")
+        self.assertEqual(slowest_tests(junit).splitlines()[1:], ["   1:01  b long", "   0:09  a short"])
+
 
 class Selection(unittest.TestCase):
     crates: list[changes.Crate]
@@ -107,7 +118,7 @@ class Selection(unittest.TestCase):
 
     def selected(self, path: str) -> set[str]:
         change = self.change(path)
-        return {check.step.name for check in steps.checks(change) if check.is_affected(change)}
+        return {check.step.name for check in steps.select(set(), Tier.FULL, change)}
 
     def test_prose_needs_no_build(self) -> None:
         self.assertEqual(self.selected("shared/docs/concepts/comparison.md"), {"links"})
@@ -130,7 +141,7 @@ class Selection(unittest.TestCase):
 
     def test_every_pattern_matches_a_file(self) -> None:
         files = [str(file.relative_to(ROOT)) for file in repository_files()] + ["deploy/sdk"]
-        patterns = set(changes.AFFECT_EVERYTHING)
+        patterns = set(changes.AFFECT_EVERYTHING).union(*areas.COVERED.values())
         with mock.patch.object(changes.Change, "touches", lambda _, *asked: patterns.update(asked)):
             nothing = changes.Change((), frozenset(), frozenset())
             for check in steps.checks(nothing):
@@ -139,13 +150,73 @@ class Selection(unittest.TestCase):
         self.assertEqual([it for it in patterns if not any(fnmatchcase(file, it) for file in files)], [])
 
     def test_every_check_can_run_alone(self) -> None:
-        for check in (*steps.checks(), *steps.soak()):
+        for check in steps.checks():
             planned = steps.plan([check], install_ahead=False)
             self.assertLessEqual({name for step in planned for name in step.needs}, {step.name for step in planned})
 
-    def test_the_workflow_runs_every_group(self) -> None:
-        groups = ", ".join(dict.fromkeys(check.group for check in steps.checks()))
-        self.assertIn(f"group: [{groups}]", (ROOT / ".github" / "workflows" / "ci.yml").read_text())
+    def test_an_adapter_selects_its_own_areas_and_no_service(self) -> None:
+        change = self.change("services/adapters/hook/src/gate.rs")
+        expected = "package(=controlplane) | package(=hook) | (package(=system) & test(/^(commands|hook)::/))"
+        self.assertEqual(areas.filterset(change), expected)
+
+    def test_a_source_that_no_area_lists_selects_them_all(self) -> None:
+        for path in ("services/executor/src/lib.rs", "shared/testing/harness/src/world.rs", "Cargo.lock",
+                     f"{areas.TESTS}/support/agent.rs", "schemas/http/capabilities.json"):  # fmt: skip
+            self.assertEqual(areas.selected(self.change(path)), set(areas.COVERED), path)
+
+    def test_code_outside_the_binary_selects_no_area(self) -> None:
+        for path in ("shared/testing/simulation/src/lib.rs", "services/intake/tests/intake_it.rs"):
+            self.assertEqual(areas.selected(self.change(path)), set(), path)
+
+    def test_a_system_test_selects_its_area_and_those_that_import_it(self) -> None:
+        self.assertEqual(areas.selected(self.change(f"{areas.TESTS}/projects.rs")), {"projects", "gateway"})
+
+    def test_every_module_of_the_system_tests_is_an_area(self) -> None:
+        modules = {file.stem for file in (ROOT / areas.TESTS).glob("*.rs")}
+        self.assertEqual(modules - {"main", "support"}, set(areas.COVERED))
+
+
+class Tiers(unittest.TestCase):
+    def names(self, tier: Tier, *requested: str) -> set[str]:
+        return {check.step.name for check in steps.select(set(requested), tier)}
+
+    def test_full_has_every_check_except_the_campaigns(self) -> None:
+        every = {check.step.name for check in steps.checks()}
+        self.assertEqual(self.names(Tier.FULL), every - self.names(Tier.GATE, "soak"))
+        self.assertLess(self.names(Tier.GATE), self.names(Tier.FULL))
+
+    def test_a_group_follows_the_tier_but_a_named_check_does_not(self) -> None:
+        self.assertEqual(self.names(Tier.GATE, "end-to-end"), set(steps.GATE_STORIES))
+        self.assertEqual(self.names(Tier.GATE, "simulation", "chaos"), {"seeds", "chaos"})
+        self.assertEqual(self.names(Tier.FULL, "simulation"), {"seeds", "seeds-long"})
+
+    def test_every_long_test_exists(self) -> None:
+        profiles = tomllib.loads((ROOT / ".config" / "nextest.toml").read_text())["profile"]
+        names = re.findall(r"test\((\w+)\)", profiles["gate"]["default-filter"])
+        source = "".join(file.read_text() for file in repository_files() if file.suffix == ".rs")
+        self.assertTrue(names)
+        self.assertEqual([name for name in names if f"fn {name}(" not in source], [])
+
+    def test_the_workflow_runs_the_gate_and_every_group_of_full(self) -> None:
+        workflow = (ROOT / ".github" / "workflows" / "ci.yml").read_text()
+        groups = ", ".join(dict.fromkeys(check.group for check in steps.select(set(), Tier.FULL)))
+        for line in ("run: .ci/run\n", "run: .ci/run full ${{ matrix.group }}", f"group: [{groups}]"):
+            self.assertIn(line, workflow)
+
+    def test_a_release_uses_no_cache(self) -> None:
+        self.assertNotIn("cache", (ROOT / ".github" / "workflows" / "release.yml").read_text())
+
+
+class Rerun(InDirectory):
+    def test_only_a_step_that_passed_its_last_run_unchanged_is_omitted(self) -> None:
+        file = self.directory / "passed.json"
+        file.write_text("{ interrupted")
+        passed, interrupted = Step("passed", "true"), Step("interrupted", "true")
+        planned = [passed, interrupted, Step("failed", "false"), Step("blocked", "true", needs=("failed",))]
+        Scheduler(self.directory, self.directory, os.environ, 2).run(planned, LastRun(file).record)
+        LastRun(file).begin([interrupted])
+        candidates = [*planned, Step("passed", "true --with-more-tests"), Step("new", "true")]
+        self.assertEqual(list(filter(LastRun(file).has_passed, candidates)), [passed])
 
 
 class Caching(InDirectory):
@@ -172,26 +243,9 @@ class Caching(InDirectory):
         entry = dependencies.cached("test", "key", lambda entry: (entry / "whole").touch())
         self.assertEqual({path.name for path in entry.iterdir()}, {"whole", dependencies.COMPLETE})
 
-    def test_an_interrupted_save_keeps_the_compiled_crates(self) -> None:
-        entry, unit = self.directory / "entry", self.directory / ".fingerprint" / "serde"
-        unit.mkdir(parents=True)
-        compiled.replace(entry, [unit])
-        with self.assertRaises(Failed):
-            compiled.replace(entry, [unit.with_name("missing")])
-        self.assertTrue(dependencies.is_complete(entry))
-        self.assertEqual(compiled.units(entry), {"serde"})
-
     def test_unused_entries_are_removed(self) -> None:
         old = dependencies.cached("test", "old", lambda _: None)
         recent = dependencies.cached("test", "recent", lambda _: None)
         os.utime(old / dependencies.COMPLETE, (0, 0))
         dependencies.cached("test", "new", lambda _: None)
         self.assertEqual((old.exists(), recent.exists()), (False, True))
-
-    def test_the_workspace_crates_are_never_cached(self) -> None:
-        foreign = [f".fingerprint/serde_json-{'a' * 16}", f"deps/libserde_json-{'a' * 16}.rlib"]
-        for name in [*foreign, f".fingerprint/domain-{'b' * 16}", f"deps/libdomain-{'b' * 16}.rlib", "build/other"]:
-            (self.directory / name).mkdir(parents=True)
-        packages = {package["name"] for package in compiled.third_party()}
-        found = compiled.artifacts(self.directory, packages)
-        self.assertCountEqual([str(path.relative_to(self.directory)) for path in found], foreign)

@@ -20,7 +20,6 @@ from pathlib import Path
 HERE = Path(__file__).resolve().parent
 sys.path.append(str(HERE.parent / "check"))
 
-from dependencies import cached, digest  # noqa: E402
 from harness import ROOT, repository_files  # noqa: E402
 
 COPY = ROOT / "target" / "planted"
@@ -102,14 +101,6 @@ def cargo(*command: str) -> None:
         raise Impossible("the source with the planted bugs does not build")
 
 
-def check() -> None:
-    """Compiles the copy, unless the same bugs have already compiled in the same files."""
-    patched = re.findall(r"^\+\+\+ b/(\S+)", PATCH.read_text(), re.MULTILINE)
-    conditional = [file for file in sorted(HERE.glob("src/**/*.rs")) if "planted" in file.read_text()]
-    inputs = [BUGS, ROOT / "rust-toolchain.toml", *conditional, *(COPY / name for name in patched)]
-    cached("planted", digest(inputs), lambda _: cargo("check"))
-
-
 def search(arguments: list[str]) -> int:
     cargo("build", "--profile", "quick")
     return subprocess.run([ROOT / "target" / "quick" / "simulation", "planted", *arguments], check=False).returncode
@@ -128,7 +119,7 @@ def main() -> int:
         plant()
         rename()
         if options.check:
-            check()
+            cargo("check")
             return 0
         return search(rest)
     except Impossible as reason:

@@ -15,7 +15,7 @@ use proptest::{
     option::weighted,
     prelude::*,
     sample::select,
-    test_runner::{Config, RngSeed},
+    test_runner::{Config, RngSeed, TestRunner},
 };
 use serde_json::json;
 
@@ -305,18 +305,45 @@ static WITHOUT_RULES: std::sync::LazyLock<(Plan, Engine)> = std::sync::LazyLock:
     (plan, engine)
 });
 
-proptest! {
-    #![proptest_config(Config { cases: 48, rng_seed: RngSeed::Fixed(1), failure_persistence: None, max_shrink_iters: 200, ..Config::default() })]
-
-    #[test]
-    fn the_first_matching_rule_decides(rules in prop::collection::vec(rule(), 1..6), calls in prop::collection::vec(call(), 60)) {
+fn check_random_rules(cases: u32) {
+    let config = Config {
+        cases,
+        rng_seed: RngSeed::Fixed(1),
+        failure_persistence: None,
+        max_shrink_iters: 200,
+        ..Config::default()
+    };
+    let inputs = (
+        prop::collection::vec(rule(), 1..6),
+        prop::collection::vec(call(), 60),
+    );
+    let result = TestRunner::new(config).run(&inputs, |(rules, calls)| {
         let (empty, default_engine) = &*WITHOUT_RULES;
         let (plan, kept) = compile(&rules);
         let engine = Engine::load(&plan.bundle).unwrap();
-        let [without_rules, with_rules] = [default_engine, &engine].map(|it| Survey::new(it, |_| true));
+        let [without_rules, with_rules] =
+            [default_engine, &engine].map(|it| Survey::new(it, |_| true));
         for call in &calls {
             let default = decide(empty, &without_rules, call).0;
-            prop_assert_eq!(decide(&plan, &with_rules, call), evaluate(&kept, call, default), "{:?}\n{:#?}", call, kept);
+            prop_assert_eq!(
+                decide(&plan, &with_rules, call),
+                evaluate(&kept, call, default),
+                "{:?}\n{:#?}",
+                call,
+                kept
+            );
         }
-    }
+        Ok(())
+    });
+    result.unwrap();
+}
+
+#[test]
+fn the_first_matching_rule_decides() {
+    check_random_rules(4);
+}
+
+#[test]
+fn the_first_matching_rule_decides_in_many_files() {
+    check_random_rules(48);
 }
