@@ -24,13 +24,13 @@ from pathlib import Path
 
 sys.path.append(str(Path(__file__).resolve().parents[1] / "check"))
 
-from dependencies import COMPLETE, cache_directory, digest, is_complete, locked, refill, remove_unused, run
+from dependencies import COMPLETE, cache_directory, digest, is_complete, locked, refill, run
 from harness import ROOT, Failed
 from units import FINGERPRINTS, content_hash, read_units, relocate, sources_of
 
 KIND = "builds"
 # An entry takes several gigabytes.
-UNUSED_DAYS_MAX = 7
+ENTRIES_MAX = 2
 # The location of an entry's checkout, and the hashes of its workspace units' sources.
 INDEX = "sources.json"
 # The distance between the modification times of restored files.
@@ -58,12 +58,23 @@ def key(root: Path) -> str:
     return f"{environment_key(root)}-{digest([*sorted(features), *checksums, str(profile)])}"
 
 
+def stored_keys() -> list[str]:
+    """Returns the keys of the complete entries, the most recently used first."""
+    marks = [it for it in (cache_directory() / KIND).glob(f"*/{COMPLETE}") if not it.parent.suffix]
+    return [it.parent.name for it in sorted(marks, key=lambda it: it.stat().st_mtime_ns, reverse=True)]
+
+
+def remove(entry: Path) -> None:
+    (entry / COMPLETE).unlink(missing_ok=True)
+    shutil.rmtree(entry, ignore_errors=True)
+
+
 def closest_key(root: Path) -> str:
     """Falls back to the last used entry, because a new dependency leaves most other crates unchanged."""
     wanted = key(root)
-    entries = (cache_directory() / KIND).glob(f"{environment_key(root)}-{'?' * 16}/{COMPLETE}")
-    used_at = {path.parent.name: path.stat().st_mtime for path in entries}
-    return wanted if wanted in used_at else max(used_at, key=lambda name: used_at[name], default=wanted)
+    environment, _, _ = wanted.partition("-")
+    usable = [name for name in stored_keys() if name.startswith(environment)]
+    return usable[0] if usable and wanted not in usable else wanted
 
 
 @contextlib.contextmanager
@@ -168,7 +179,6 @@ def snapshot(root: Path, build: Path, previous: Path, new: Path) -> None:
 
 def save(root: Path) -> str:
     with locked_build(root) as build, locked(KIND, key(root)) as entry:
-        remove_unused(KIND, UNUSED_DAYS_MAX)
         # Keep the old content until the new one is whole, so that an interruption does not empty the cache.
         new = entry.with_suffix(".new")
         try:
@@ -176,9 +186,11 @@ def save(root: Path) -> str:
         except OSError as error:
             shutil.rmtree(new, ignore_errors=True)
             return f"the build is not saved: {error}"
-        (entry / COMPLETE).unlink(missing_ok=True)
-        shutil.rmtree(entry, ignore_errors=True)
+        remove(entry)
         new.rename(entry)
+    for name in stored_keys()[ENTRIES_MAX:]:
+        with locked(KIND, name) as old:
+            remove(old)
     return f"saved in {entry}"
 
 

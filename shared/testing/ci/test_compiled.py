@@ -143,3 +143,12 @@ class BuildCache(unittest.TestCase):
         compiled.save(self.first)
         next(self.directory.rglob(compiled.INDEX)).write_text("{")
         self.assertEqual(build(self.clone()), (BOTH, "one text"))
+
+    def test_a_build_with_other_compiler_flags_is_not_used_and_only_the_last_ones_are_kept(self) -> None:
+        keys: list[str] = []
+        for level in range(compiled.ENTRIES_MAX + 1):
+            with mock.patch.dict(os.environ, CFLAGS=f"-DLEVEL={level}"):
+                compiled.save(self.first)
+                keys.insert(0, compiled.key(self.first))
+        self.assertEqual(compiled.stored_keys(), keys[:-1])
+        self.assertEqual(build(self.clone()), (BOTH, "one text"))
