@@ -1,11 +1,13 @@
 """Every check, its tier, and the changes that can affect it."""
 
 import enum
+import tomllib
 from collections.abc import Callable
 from dataclasses import dataclass
 
 import areas
 from changes import Change
+from harness import ROOT
 from scheduler import Load, Step
 
 CHECK = "python3 shared/testing/check"
@@ -105,6 +107,12 @@ def static_checks() -> list[Check]:
     ]  # fmt: skip
 
 
+def gate_filter() -> str:
+    """Returns the filter of the gate's Rust tests. `full` runs its complement, so no test is in neither tier."""
+    profiles = tomllib.loads((ROOT / ".config" / "nextest.toml").read_text())["profile"]
+    return " ".join(profiles["gate"]["default-filter"].split())
+
+
 def rust_tests(change: Change | None) -> list[Check]:
     def nextest(name: str, profile: str, tests: str, after: tuple[str, ...] = ()) -> Step:
         only = f"'{tests}'" if change is None else f"'{tests} & ({areas.filterset(change)})' --no-tests pass"
@@ -119,7 +127,7 @@ def rust_tests(change: Change | None) -> list[Check]:
     listed = f"{CHECK}/tests.py < target/ci/binaries.json"
     return [
         Check(nextest("nextest", "gate", "default()"), "tests", has_rust),
-        Check(nextest("nextest-long", "long", "(not default())", after=("nextest",)), "tests", has_rust, Tier.FULL),
+        Check(nextest("nextest-long", "long", f"(not ({gate_filter()}))", ("nextest",)), "tests", has_rust, Tier.FULL),
         Check(Step("test-list", listed, Load.LIGHT, ("build-tests",)), "tests", has_rust),
     ]
 

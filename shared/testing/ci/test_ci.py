@@ -6,7 +6,6 @@ import os
 import re
 import sys
 import tempfile
-import tomllib
 import unittest
 from fnmatch import fnmatchcase
 from pathlib import Path
@@ -191,8 +190,7 @@ class Tiers(unittest.TestCase):
         self.assertEqual(self.names(Tier.FULL, "simulation"), {"seeds", "seeds-long"})
 
     def test_every_long_test_exists(self) -> None:
-        profiles = tomllib.loads((ROOT / ".config" / "nextest.toml").read_text())["profile"]
-        names = re.findall(r"test\((\w+)\)", profiles["gate"]["default-filter"])
+        names = re.findall(r"test\((\w+)\)", steps.gate_filter())
         source = "".join(file.read_text() for file in repository_files() if file.suffix == ".rs")
         self.assertTrue(names)
         self.assertEqual([name for name in names if f"fn {name}(" not in source], [])
