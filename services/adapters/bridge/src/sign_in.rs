@@ -2,7 +2,8 @@
 //!
 //! * `discovery`: finds the authorization server, and registers a client
 //! * `attempt`: the sign-in link, and the redirect that completes it
-//! * `grant`: obtains, refreshes, exchanges and revokes tokens; `token_endpoint`: their source; `identity`: whose they are
+//! * `grant`: obtains, refreshes, exchanges and revokes tokens; `token_endpoint`: their source
+//! * `identity`: whose tokens they are
 //! * `http`: sends these requests, with the guard against private addresses; `token_response`: interprets the responses
 //! * [`shared`]: the CLI's sign-in, whose grant all users share
 
