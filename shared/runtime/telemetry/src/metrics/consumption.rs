@@ -31,12 +31,9 @@ pub struct Consumption {
     outstanding_gauges: Mutex<BTreeMap<&'static str, OutstandingGauge>>,
 }
 
-/// Returns the number of deliveries that are not yet acknowledged or returned.
-type OutstandingCounter = Box<dyn Fn() -> usize + Send + Sync>;
-
 struct OutstandingGauge {
     gauge: Gauge,
-    count: OutstandingCounter,
+    count: Box<dyn Fn() -> usize + Send + Sync>,
 }
 
 impl Consumption {
@@ -72,7 +69,11 @@ impl Consumption {
     }
 
     /// Registers the metrics for one of this process's consumers.
-    pub fn consumer(&self, consumer: &'static str, outstanding: OutstandingCounter) -> Consumer {
+    pub fn consumer(
+        &self,
+        consumer: &'static str,
+        outstanding: Box<dyn Fn() -> usize + Send + Sync>,
+    ) -> Consumer {
         let label = OfConsumer { consumer };
         for kind in ["transient", "newer", "stuck", "poison", "fatal"] {
             drop(self.errors.get_or_create(&OfTrouble { trouble: kind }));
