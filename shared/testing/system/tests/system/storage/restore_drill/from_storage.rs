@@ -56,6 +56,17 @@ fn unresponsive_worker(world: &World) -> (Bank, mpsc::SyncSender<()>) {
     (bank, sender)
 }
 
+/// Waits until intake has copied a user's tokens from the principals file to the log.
+async fn wait_for_tokens(world: &World, user: &str, count: usize) {
+    crate::support::agent::eventually(|| {
+        let list = world.ask(&["ask", "principal.list", "{}"]);
+        let users = list["items"].as_array().unwrap();
+        let found = users.iter().find(|it| it["id"] == user)?;
+        (found["tokens"].as_array()?.len() == count).then_some(())
+    })
+    .await;
+}
+
 fn assert_denied(world: &World, action: &str) {
     let draft = json!({ "steps": [{ "id": "a", "uses": action }] });
     let id = world.submit(&["Denied", "--draft", &draft.to_string()]);
@@ -205,6 +216,7 @@ async fn an_earlier_time_revokes_later_grants_and_keeps_later_restrictions() {
     schedule("kept", "0 0 29 2 *");
     for user in ["promoted", "dismissed"] {
         lost.ask(&["user", "add", user, "--role", "viewer"]);
+        wait_for_tokens(&lost, user, 1).await;
     }
     lost.ask(&["ask", "hold.place", r#"{"scope":"actor:nobody"}"#]);
     lost.ask(&["retention", "hold", "case", "--all"]);
@@ -226,6 +238,7 @@ async fn an_earlier_time_revokes_later_grants_and_keeps_later_restrictions() {
     lost.ask(&["user", "add", "added", "--role", "admin"]);
     lost.ask(&["user", "change", "promoted", "--role", "admin"]);
     lost.ask(&["user", "rotate", "promoted"]);
+    wait_for_tokens(&lost, "promoted", 2).await;
     lost.ask(&["user", "revoke", "dismissed"]);
     lost.ask(&["hold", "lift", "--actor", "nobody"]);
     lost.ask(&["retention", "release", "case"]);
