@@ -69,7 +69,9 @@ impl Execution {
             )
         })?;
         let person = event.by.acting_principal();
-        let is_first = !block.approved.contains_key(person);
+        // A later holder of the name replaces the vote of the revoked one, so the name still counts once.
+        let earlier = block.approved.get(person);
+        let is_first = earlier.is_none_or(|it| it.name_since < event.by.name_since);
         ensure(is_first, Rule::InvalidVote, || {
             format!("`{person}` had already approved step `{}`", event.step_id)
         })?;
