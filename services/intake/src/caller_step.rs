@@ -13,6 +13,7 @@ use contracts::{
     ids::ExecutionId,
     operations::{
         call::{AuthorizeInput, AuthorizeOutput, CallDecision},
+        execution::WaitingFor,
         intent::Join,
     },
     plan::Status,
@@ -311,6 +312,7 @@ impl Authorization<'_> {
             is_duplicate: None,
             is_held: None,
             waiting_for: None,
+            approval_reason: None,
             has_run: None,
             confirm: None,
             hook: self.request.hook.clone(),
@@ -346,14 +348,17 @@ impl Authorization<'_> {
                 .collect::<Vec<_>>()
                 .join(" ")
         };
+        let waiting_for = Vec::from_iter(record::waiting::waiting_for(self.state()?));
+        let needs_approval = waiting_for.contains(&WaitingFor::Approval);
         Ok(AuthorizeOutput {
             is_duplicate: is_duplicate.then_some(true),
             is_held: self.is_held().await?.then_some(true),
-            waiting_for: Some(
-                record::waiting::waiting_for(self.state()?)
-                    .into_iter()
-                    .collect(),
-            ),
+            waiting_for: Some(waiting_for),
+            approval_reason: if needs_approval {
+                approval_reason(self.state()?)
+            } else {
+                None
+            },
             ..self.response(CallDecision::Pending, &reason)
         })
     }
@@ -432,6 +437,19 @@ fn progress_of(call: &Call<'_>, history: &History<Execution>, token_hash: Digest
     state.map_or(CallProgress::Finished, |it| {
         intake::call_progress(it, token_hash, call.intake.host.now())
     })
+}
+
+/// Returns the first reason of a call's verdict, unless its approval request has a cause of its own.
+fn approval_reason(state: &ExecutionState) -> Option<String> {
+    let (planned, step) = intake::caller_step(state)?;
+    let requested = &step.block.as_ref()?.opened.reason;
+    let deciding = record::verdict(state, &planned.id).and_then(|it| it.reasons.first());
+    Some(
+        deciding
+            .filter(|it| requested.starts_with(*it))
+            .unwrap_or(requested)
+            .clone(),
+    )
 }
 
 /// Returns the verdict on a call if the end user's confirmation replaces its approval.

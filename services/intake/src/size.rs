@@ -14,7 +14,7 @@ use serde_json::{Map, Value};
 
 /// Returns the reader for a request that may be large, or `None` if the standard limits apply.
 pub(crate) fn large_reader(operation: OperationName) -> Option<Reader> {
-    if operation == OperationName::SkillInstall {
+    if [OperationName::SkillInstall, OperationName::PolicyActivate].contains(&operation) {
         return Some(Reader::DOCUMENT);
     }
     operation.entry().large_values.map(|_| Reader::LARGE_INPUT)
@@ -35,6 +35,10 @@ pub(crate) fn check(operation: OperationName, request: &Map<String, Value>) -> R
             "NUMBER_NOT_EXACT",
             message,
         ));
+    }
+    // A bundle has its own limits.
+    if operation == OperationName::PolicyActivate {
+        return Ok(());
     }
     let mut measure = RequestSize {
         has_bindings: matches!(

@@ -175,7 +175,11 @@ fn rejected_install_error(report: &VerificationReport, trust: &Digest) -> Proble
         None => code.advice().to_owned(),
     };
     let findings = report.issues.iter().map(|issue| Finding {
-        path: String::new(),
+        path: if issue.is_lowering {
+            contracts::operations::skill::LOWERING_REASON_PATH.to_owned()
+        } else {
+            String::new()
+        },
         code: issue.code.clone(),
         message: issue.message.clone(),
     });

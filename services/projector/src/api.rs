@@ -134,7 +134,12 @@ async fn handle_named_query(
     let input = match method {
         Method::GET => input::from_query(name.entry(), &uri)?,
         Method::POST
-            if [OperationName::SkillVerify, OperationName::BatchPreview].contains(&name) =>
+            if [
+                OperationName::SkillVerify,
+                OperationName::BatchPreview,
+                OperationName::PolicySimulate,
+            ]
+            .contains(&name) =>
         {
             admitted
                 .read_large_object(&caller.headers, body, parsing::Reader::DOCUMENT)

@@ -72,6 +72,7 @@ pub async fn explain(api: &Api, workspace: &WorkspaceId, output: &mut GetOutput)
         None => return,
         Some(true) => "Wait for the connected planner, or cancel the execution.",
         Some(false) => {
+            output.lacks_planner = Some(true);
             wait.text.extend([" ", contracts::wording::NO_PLANNER]);
             "Start a drafter (`up --drafter`, or `controlplane drafter`), send a draft with `plan.compile`, or cancel the \
              execution and submit the intent again with a draft or a playbook."

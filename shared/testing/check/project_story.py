@@ -196,13 +196,28 @@ class Story(Check):
     def protect_files(self) -> None:
         """The paths are outside the server's folder, but policy decides before the server does."""
         self.edit("teams:\n", "  - allow: files/create_directory\nteams:\n", "the edit is applied")
-        for name in ("Controlplane.yaml", "controlplane.lock", ".mcp.json", ".control-plane/keys"):
+        for name in ("Controlplane.yaml", "controlplane.lock", ".mcp.json", ".control-plane/keys",
+                     ".claude/settings.json", ".codex/config.toml"):  # fmt: skip
             self.agent.ask("files__create_directory", path=f"../{name}")
             execution = self.pending()
             [request] = self.command("approvals", "--execution", execution)["items"]
             expect(request["riskTier"] == "high", f"a write to `{name}` is not high risk", str(request))
             self.run("controlplane", "reject", execution, "--reason", "protected", "--yes")
             self.agent.answer()
+
+    def follow_no_link(self) -> None:
+        (self.root / "data/drafts/link").symlink_to("..")
+        result = self.agent.call("files__write_file", path="drafts/link/escaped.md", content="text")
+        is_stopped = "out of `./data/drafts`" in result["text"] and not (self.root / "data/escaped.md").exists()
+        expect(is_stopped, "a link carried a write out of its folder", str(result))
+        (self.root / "data/drafts/link").unlink()
+
+    def try_calls(self) -> None:
+        for path, decision in [("drafts/a.md", "allow"), ("a.md", "ask"), ("drafts/.claude/settings.json", "ask"),
+                               ("drafts/.claude/worktrees/a/b.md", "allow"),
+                               ("drafts/.claude/worktrees/a/.claude/settings.json", "ask")]:  # fmt: skip
+            outcome = self.command("check", "files/write_file", f"path={path}")
+            expect(outcome["decision"] == decision, f"`check` has another verdict for `{path}`", str(outcome))
 
     def change_command(self) -> None:
         marker = self.root / "started"
@@ -258,6 +273,8 @@ def main() -> int:
             ("an invalid edit changes nothing, and only a looser one needs a confirmation", story.reload),
             ("a folder satisfies the origin check for its own argument only", story.mark_inputs),
             ("no rule lets an agent write the project's own files", story.protect_files),
+            ("a symbolic link does not lead out of an allowed folder", story.follow_no_link),
+            ("`check` shows the verdict on one call", story.try_calls),
             ("an unconfirmed command does not run, even after a crash", story.change_command),
             ("everything returns after a restart", story.restart),
             ("a clone in another directory reproduces it", story.clone),

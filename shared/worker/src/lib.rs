@@ -14,6 +14,7 @@
 //! * [`waiting`]: calls that wait for room, and the time within which a call must start
 //! * [`progress`]: progress reports for running calls
 //! * [`requester`](mod@requester): who made a call; [`questions`]: requests for their input
+//! * [`path_bounds()`]: the folders that rules name for a call
 //! * [`requests`]: requests from the control plane that are not calls
 //! * [`markers`]: conditions that the control plane can query
 //! * [`link`]: the connection and its lossless shutdown
@@ -23,6 +24,7 @@ mod answers;
 mod chunks;
 mod link;
 mod markers;
+mod path_bounds;
 mod progress;
 mod questions;
 mod requester;
@@ -34,6 +36,7 @@ pub mod wire;
 pub use contracts::{canonical::decimal, events::executor::Unavailable, step_error::StepError};
 pub use link::{Tls, Unanswered};
 pub use markers::Markers;
+pub use path_bounds::path_bounds;
 pub use progress::Progress;
 pub use questions::ask;
 pub use requester::requester;

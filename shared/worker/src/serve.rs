@@ -16,6 +16,7 @@ use crate::{
     answers::{Answers, Next},
     chunks::Channel,
     link::{Link, Tls, Unanswered},
+    path_bounds::{self, PATH_BOUNDS},
     questions,
     requester::{self, REQUESTER},
     waiting::{self, Arrival, Waiting},
@@ -384,6 +385,7 @@ where
                     accepts,
                 );
                 let work = REQUESTER.scope(requester::read(message), work);
+                let work = PATH_BOUNDS.scope(path_bounds::read(message), work);
                 let work = waiting::with_start_by(start_by, work);
                 self.keys.insert(self.at_work.spawn(work).id(), key);
             }

@@ -2,7 +2,7 @@
 //! Credentials and network access stay with the bridge, close to the tool.
 //!
 //! * [`file`]: the bridge file, which defines the served skills and how to connect to their tools
-//! * [`serving`]: the workers
+//! * [`serving`]: the workers; [`path_guard`]: checks that the paths in a call are what policy took them for
 //! * [`mcp`]: tools of MCP servers; [`http`]: operations of HTTP APIs
 //! * [`proposal`]: generates a manifest and a bridge file from existing tools, for review and signing
 //! * [`remote`]: connections to the HTTP servers in a bridge file; `server`: their addresses and clients
@@ -16,6 +16,7 @@ pub mod credentials_error;
 pub mod file;
 pub mod http;
 pub mod mcp;
+pub mod path_guard;
 pub mod proposal;
 pub mod remote;
 mod server;

@@ -3,7 +3,7 @@
 //!
 //! * `classification`: detects likely payments and deletions, and reads that can exfiltrate data
 //! * `amounts`: finds the money fields of a payment
-//! * `words`: splits the names that the heuristics inspect; `vocabulary`: their common word lists
+//! * `vocabulary`: the common word lists of the heuristics
 //! * `targets`: finds the inputs that select what a call acts on; `purpose`: interprets a tool's verbs
 //! * `assumptions`: recognizes reads on servers without hints; `functions`: applies the heuristics to functions
 //! * `access`: maps credentials to a server's security schemes
@@ -28,7 +28,6 @@ mod splitting;
 mod targets;
 mod vocabulary;
 mod warnings;
-mod words;
 
 use std::collections::BTreeMap;
 

@@ -13,6 +13,7 @@ use contracts::{
     subject::changed_tool_token,
 };
 use futures::future::{join_all, try_join_all};
+use paths::folders::Places;
 use tokio::sync::Mutex;
 use tokio_util::sync::CancellationToken;
 use worker::{
@@ -22,7 +23,7 @@ use worker::{
 use crate::{
     accounts::Accounts,
     file::{BridgeFile, BridgeFileError, BridgedSkill, McpServer, McpTools, Tools},
-    http, mcp,
+    http, mcp, path_guard,
     store::Store,
 };
 
@@ -47,6 +48,8 @@ struct ServedSkill {
     version: SkillVersion,
     tool: Tool,
     accounts: Accounts,
+    /// Present if the server runs on this host, and so uses its disk.
+    anchors: Option<Places>,
 }
 
 impl ServedSkill {
@@ -77,6 +80,13 @@ impl Bridge {
             } = skill;
             tools.remove_shared_credential();
             let accounts = Accounts::new(&key, &tools, &store)?;
+            let anchors = match &tools {
+                Tools::Mcp(McpTools {
+                    server: McpServer::Process(it),
+                    ..
+                }) => Some(path_guard::anchors(it.project.as_deref())),
+                Tools::Mcp(_) | Tools::Http(_) => None,
+            };
             let tool = match tools {
                 Tools::Mcp(tools) => Tool::Mcp(shared_server(
                     &mut servers,
@@ -98,6 +108,7 @@ impl Bridge {
                 version,
                 tool,
                 accounts,
+                anchors,
             });
         }
         Ok(Self { skills })
@@ -305,6 +316,11 @@ async fn handle_call(
         }
         Err(failure) => return Reply::Error(failure).into(),
     };
+    if let Some(anchors) = &skill.anchors
+        && let Err(failure) = path_guard::check_call(anchors, &call.inputs)
+    {
+        return Reply::Error(failure).into();
+    }
     let within = call
         .time_left()
         .unwrap_or_default()

@@ -12,8 +12,6 @@ use serde_json::{Map, Value, json};
 static PLACEHOLDER: LazyLock<Regex> =
     LazyLock::new(|| Regex::new(r"\{([\w.-]+)(?::(\w+))?\}").expect("the expression is valid"));
 
-const PATH_SEPARATORS: [char; 2] = ['/', '\\'];
-
 /// The placeholder for the verified ID of a message's sender.
 pub(crate) const SENDER: &str = "sender";
 
@@ -305,25 +303,10 @@ fn fill_text(text: &str, sources: &[&Value]) -> Result<Value, String> {
         filled += &crate::text::of_value(value);
         filled += following;
     }
-    if text.contains(PATH_SEPARATORS) && count_parents(&filled) > count_parents(text) {
+    if paths::argument::leaves_template(&filled, text) {
         return Err("a value that is inserted into a path cannot contain `..`".to_owned());
     }
     Ok(filled.into())
-}
-
-/// Counts the parts of a path or a URL that select the parent directory.
-fn count_parents(path: &str) -> usize {
-    let decoded = path
-        .to_ascii_lowercase()
-        .replace("%2e", ".")
-        .replace("%2f", "/")
-        .replace("%5c", "/");
-    // URL parsers ignore these characters.
-    let decoded = decoded.replace(['\t', '\r', '\n'], "");
-    let parts = decoded
-        .split(PATH_SEPARATORS)
-        .flat_map(|it| it.split(['?', '#']));
-    parts.filter(|it| *it == "..").count()
 }
 
 #[cfg(test)]

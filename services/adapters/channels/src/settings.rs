@@ -81,7 +81,7 @@ impl Invalid {
 
 /// Returns the principal that submits a channel's messages.
 pub fn principal(name: &ChannelName) -> PrincipalId {
-    let Ok(id) = format!("channel-{name}").parse() else {
+    let Ok(id) = format!("{}{name}", contracts::principal::CHANNEL_PREFIX).parse() else {
         unreachable!("a channel's name is valid in a principal ID")
     };
     id

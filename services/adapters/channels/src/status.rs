@@ -148,7 +148,11 @@ impl Reporter {
         let Some(id) = event.string_field("executionId") else {
             return Ok(None);
         };
-        let input = json!({ "executionId": id, "atLeast": position });
+        // The summary names who cancelled a request.
+        let has_failed = event.is_terminal()
+            && event.event_name() != Some(contracts::event::EventName::ExecutionCompleted);
+        let input =
+            json!({ "executionId": id, "atLeast": position, "includeSummaries": has_failed });
         let found: GetOutput = match channel.api.call(OperationName::ExecutionGet, &input).await {
             Err(failure) if failure.has_code(Code::Erased) || failure.status() == Some(404) => {
                 return Ok(None);
@@ -161,7 +165,7 @@ impl Reporter {
         if !channel.has_submitted(&found.execution) {
             return Ok(None);
         }
-        if wording::lacks_planner(&found) {
+        if found.lacks_planner.is_some() {
             return self.cancel(id).await.map(|()| None);
         }
         let is_finished =

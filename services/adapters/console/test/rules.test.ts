@@ -9,7 +9,7 @@ import { changedCalls, impactOf } from '../src/model/simulation';
 const RULES: [Rule, string][] = [
   [
     { allow: ['shop/refund'], amount: 'up to 1.500 KWD', limit: '5 per month per agent', user: ['ann'] },
-    'Allow calls to shop/refund up to 1.500 KWD when the end user is ann, at most 5 calls per month per agent',
+    'Allow calls to shop/refund up to 1.500 KWD when the user is ann, at most 5 calls per month per agent',
   ],
   [
     { ask: ['*'], only: 'writes', approvers: ['ann', 'finance'], quorum: 2, reason: 'Careful' },

@@ -2,14 +2,11 @@
 
 use std::{
     collections::BTreeSet,
-    path::{Component, Path, PathBuf},
+    path::{Path, PathBuf},
 };
 
 use client::failure::Failure;
 use terminal::session::GlobalArgs;
-
-/// The number of symbolic links that one path may go through.
-const LINKS_MAX: usize = 40;
 
 /// Returns the directory in which the CLI and the hooks keep the user's files.
 pub fn configuration_directory(global: &GlobalArgs) -> Result<PathBuf, Failure> {
@@ -35,8 +32,8 @@ pub fn protected(global: &GlobalArgs) -> Result<Vec<PathBuf>, Failure> {
     Ok(paths)
 }
 
-/// Returns every file that a path can refer to. Tools disagree about whether to trim spaces, and whether to resolve
-/// `..` before or after symbolic links. Returns `None` for an unknown home directory.
+/// Returns every file that a path can refer to. Tools disagree about whether to trim spaces.
+/// Returns `None` for an unknown home directory.
 pub fn resolve(directory: &Path, home: Option<&Path>, path: &str) -> Option<BTreeSet<String>> {
     let mut files = BTreeSet::new();
     for spelling in [path, path.trim()] {
@@ -45,45 +42,14 @@ pub fn resolve(directory: &Path, home: Option<&Path>, path: &str) -> Option<BTre
             Err(_) if spelling.starts_with('~') => return None,
             Err(_) => directory.join(spelling),
         };
-        for file in [real_path(&joined), real_path(&normalize(&joined))] {
+        for file in paths::links::targets(joined.to_str()?, Path::read_link) {
             files.insert(file.into_os_string().into_string().ok()?);
         }
     }
     Some(files)
 }
 
-fn normalize(path: &Path) -> PathBuf {
-    let mut normalized = PathBuf::new();
-    for component in path.components() {
-        if component == Component::ParentDir {
-            normalized.pop();
-        } else {
-            normalized.push(component);
-        }
-    }
-    normalized
-}
-
-/// Resolves symbolic links. Unlike `fs::canonicalize`, it accepts a file that does not exist yet, even behind a link.
+/// Resolves the symbolic links in a path, which need not exist.
 pub fn real_path(path: &Path) -> PathBuf {
-    let mut links_left = LINKS_MAX;
-    follow(PathBuf::new(), path, &mut links_left)
-}
-
-fn follow(mut real: PathBuf, path: &Path, links_left: &mut usize) -> PathBuf {
-    for component in path.components().filter(|it| *it != Component::CurDir) {
-        if component == Component::ParentDir {
-            real.pop();
-            continue;
-        }
-        real.push(component);
-        if *links_left > 0
-            && let Ok(target) = real.read_link()
-        {
-            *links_left -= 1;
-            real.pop();
-            real = follow(real, &target, links_left);
-        }
-    }
-    real
+    paths::links::real_path(path, Path::read_link)
 }

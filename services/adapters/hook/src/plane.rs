@@ -16,7 +16,7 @@ use contracts::{
     ids::{PrincipalId, WorkspaceId},
     operations::{
         call::{AuthorizeInput, AuthorizeOutput, CallDecision, ReportInput, ReportOutput},
-        execution::CancelInput,
+        execution::{CancelInput, WaitingFor},
         task::{ChangeOutput, ContinueInput, OpenInput, OpenOutput},
     },
     registry::OperationName,
@@ -298,15 +298,15 @@ pub fn authorize_input(
     })
 }
 
-/// Returns the deciding reason why a pending call needs approval, or `None` if it waits for something else. A response
-/// has it only as part of its explanation.
+/// Returns the deciding reason why a pending call needs approval, or `None` if it waits for something else.
 pub fn approval_reason(output: &AuthorizeOutput) -> Option<&str> {
-    let (awaited, reasons) = output.reason.as_deref()?.split_once("): ")?;
-    let is_approval = output.decision == CallDecision::Pending
-        && output.is_held.is_none()
-        && awaited.contains(" approval");
-    let deciding = reasons.split("; ").next()?;
-    is_approval.then(|| deciding.trim_end_matches('.'))
+    let mut awaited = output.waiting_for.iter().flatten();
+    if output.is_held.is_some() || !awaited.any(|it| *it == WaitingFor::Approval) {
+        return None;
+    }
+    // A control plane before 0.4.0 sends only the whole explanation.
+    let reason = output.approval_reason.as_ref().or(output.reason.as_ref())?;
+    Some(reason.trim_end_matches('.'))
 }
 
 pub fn no_response() -> Failure {

@@ -48,7 +48,12 @@ pub(super) async fn exchange(journal: &dyn Journal, call: Request) -> Result<Byt
         journal,
         subject: call.subject.clone(),
     };
-    let reply = if call.payload.len() > INLINE_BYTES_MAX {
+    // This header alone can exceed the reserved space.
+    let bounds = call
+        .headers
+        .iter()
+        .find(|it| it.0 == contracts::path_bounds::HEADER);
+    let reply = if call.payload.len() + bounds.map_or(0, |it| it.1.len()) > INLINE_BYTES_MAX {
         transfer.upload(call).await?
     } else {
         journal

@@ -14,6 +14,7 @@ use contracts::{
     canonical::decimal,
     events::executor::EffectOutcome,
     manifest::{ActionDefinition, Effect},
+    path_bounds::{self, PathBounds},
     requester::REQUESTER_HEADER,
     step_error::StepError,
 };
@@ -245,6 +246,10 @@ impl Call {
             ),
             ("Cp-Reads-Only".to_owned(), self.is_read_only().to_string()),
         ];
+        let policy = self.catalogue.active_policy(&self.workspace);
+        let bounds = policy
+            .and_then(|it| PathBounds::of(&it.bundle, &self.step.uses.key, &self.step.action));
+        headers.extend(bounds.map(|it| (path_bounds::HEADER.to_owned(), json!(it).to_string())));
         let own = self.context().as_ref().map(span::traceparent);
         let traceparent = own.or_else(|| self.traceparent.clone());
         headers.extend(traceparent.map(|value| ("traceparent".to_owned(), value)));

@@ -140,6 +140,7 @@ async fn read(
         calls: None,
         values: None,
         secrets_masked: None,
+        lacks_planner: None,
         position: Some(position),
     };
     Ok((output, Some(history)))
@@ -192,6 +193,7 @@ async fn get_from_record(
         calls: None,
         values: None,
         secrets_masked: None,
+        lacks_planner: None,
         position: Some(position),
     }))
 }

@@ -173,7 +173,11 @@ pub async fn list(
     let items: Vec<_> = page.map(|(id, entry)| entry.history.summary(id)).collect();
     let has_more = following.next().is_some();
     let last = if has_more { items.last() } else { None };
+    let providers = api.authenticator.principals().providers();
     Ok(ListOutput {
+        groups: providers
+            .map(|it| it.teams(&principal.workspace))
+            .filter(|it| !it.is_empty()),
         next_cursor: last.map(|last| list_id.cursor_after(last.id.as_str())),
         items,
         total: listed().count() as u64,

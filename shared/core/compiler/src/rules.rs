@@ -329,6 +329,11 @@ impl Rules {
         self.0 >= 4
     }
 
+    /// Rules 5 and later record the teams of the person that a task acts for.
+    pub const fn record_teams(self) -> bool {
+        self.0 >= 5
+    }
+
     /// Returns the evaluator version that new plans record for their conditions.
     pub const fn condition_engine(self) -> u32 {
         if self.0 < 3 { 1 } else { CONDITION_ENGINE }

@@ -45,6 +45,7 @@ impl InstalledSkill {
             money_inputs: action.amount.as_ref().map(MoneyInput::list),
             visible: (!action.visible.is_empty()).then(|| action.visible.keys().cloned().collect()),
             runs_in_caller: (self.entry_point == EntryPoint::Caller).then_some(true),
+            targets: action.targets.clone(),
             is_served: None,
             is_tool_changed: None,
         }

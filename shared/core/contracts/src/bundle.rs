@@ -70,6 +70,23 @@ pub struct Bundle {
     /// The rules that were written in the console, as `policy.prepare` records them. Policies cannot read it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub console: Option<Map<String, Value>>,
+    /// Where the paths in rules are on the hosts that run the tools: `.` for the project, `~` for the home directory, and
+    /// each folder that is behind a symbolic link. Like `trust`, they belong to a control plane, and not to a project file.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub places: BTreeMap<String, BTreeSet<String>>,
+    /// An edit that is not fully applied yet. A call gets the stricter of its verdict and this bundle's.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub pending: Option<Box<PendingEdit>>,
+}
+
+/// The fields that an edit replaces in a bundle. An input or a budget that both have must have the same definition.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(default, rename_all = "camelCase", deny_unknown_fields)]
+pub struct PendingEdit {
+    pub policies: BTreeMap<String, String>,
+    pub visible: BTreeMap<String, VisibleInput>,
+    pub limits: BTreeMap<String, Limit>,
+    pub trial: BTreeSet<String>,
 }
 
 /// The settings that an administrator distributes to the hooks of coding agents.
@@ -172,6 +189,32 @@ impl Bundle {
     /// Returns the JSON Schema of a bundle.
     pub fn schema() -> Value {
         schemars::schema_for!(Self).to_value()
+    }
+
+    /// Returns this bundle with its pending edit applied, if it has one.
+    pub fn edited(&self) -> Option<Self> {
+        let mut bundle = self.clone();
+        let PendingEdit {
+            policies,
+            visible,
+            limits,
+            trial,
+        } = *bundle.pending.take()?;
+        Some(Self {
+            policies,
+            visible,
+            limits,
+            trial,
+            ..bundle
+        })
+    }
+
+    /// Returns the visible inputs, including those that only the pending edit has.
+    pub fn all_visible(&self) -> impl Iterator<Item = (&String, &VisibleInput)> {
+        let pending = self.pending.iter().flat_map(|it| &it.visible);
+        self.visible
+            .iter()
+            .chain(pending.filter(|it| !self.visible.contains_key(it.0)))
     }
 
     pub fn hash(&self) -> Result<Digest, NotCanonical> {

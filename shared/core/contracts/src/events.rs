@@ -7,7 +7,7 @@
 /// The version of the deciders in this build. It is incremented whenever the same state and input produce a
 /// different decision. Services use this version. Replay evaluates each event under the version recorded in it, so
 /// the deciders must support all earlier versions permanently.
-pub const RULES_VERSION: u32 = 4;
+pub const RULES_VERSION: u32 = 5;
 
 /// Declares payload structs with their derives, camel-case field names and the `rules` field.
 macro_rules! payload {

@@ -5,6 +5,7 @@
 pub(crate) mod actor;
 pub(crate) mod amount;
 pub(crate) mod approval;
+mod cause;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,6 +17,7 @@ pub use self::{
     actor::{Actor, ActorType},
     amount::Amount,
     approval::{ApprovalRule, Deputy, DeputyPeriod, Eligible},
+    cause::{CauseCode, VerdictCause},
 };
 use crate::{
     canonical::{self, Digest, Version},
@@ -325,6 +327,9 @@ pub struct StepVerdict {
     /// The IDs of the policies that deny the step even with approval. Like `reasons`, they only explain the verdict.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub denied_by: Vec<String>,
+    /// What rules and budgets contributed. Like `reasons`, they only explain the verdict.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub causes: Vec<VerdictCause>,
 }
 
 impl StepVerdict {
@@ -339,6 +344,7 @@ impl StepVerdict {
     pub fn copy_explanation(&mut self, other: &Self) {
         self.reasons.clone_from(&other.reasons);
         self.denied_by.clone_from(&other.denied_by);
+        self.causes.clone_from(&other.causes);
     }
 }
 

@@ -413,6 +413,9 @@ pub struct VerificationReport {
 pub struct VerificationIssue {
     pub code: String,
     pub message: String,
+    /// Whether the manifest lowers an effect or a risk, which requires a `loweringReason`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_lowering: bool,
 }
 
 /// The versions that a manifest's `compatibility` is compared with.

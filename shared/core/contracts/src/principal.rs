@@ -25,6 +25,12 @@ pub const GRANTS_MAX: usize = 100;
 /// The default time for which earlier tokens remain valid after a rotation.
 pub const OVERLAP_MINUTES_DEFAULT: u32 = 60;
 
+/// The start of the ID of a channel's principal, before the channel's name.
+pub const CHANNEL_PREFIX: &str = "channel-";
+
+/// The start of a grant that makes its holder a member of a team.
+pub const TEAM_GRANT: &str = "team.";
+
 /// Where a principal is defined.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]

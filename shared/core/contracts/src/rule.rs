@@ -33,9 +33,12 @@ pub struct Rule {
     /// The agents or people that make the call.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub agent: Option<Several<PrincipalId>>,
-    /// The end users that the agent acts for.
+    /// The people or teams who make the call, or whom its agent acts for.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub user: Option<Several<String>>,
+    /// The project's channels from which the call comes.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub channel: Option<Several<String>>,
     /// For `allow`: `20 per hour`, `500 EUR per day` or `5 per month per agent`. Further calls do not match.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub limit: Option<Text>,
@@ -87,13 +90,88 @@ pub struct Tests {
     /// The largest number that matches.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub max: Option<Number>,
+    /// `read` matches one SQL statement that only reads, and `write` matches all other text.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub sql: Option<SqlAccess>,
+    /// `true` leaves this argument free. Otherwise, a condition on one recipient, path or account covers the call's others.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub any: Option<bool>,
 }
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub enum SqlAccess {
+    Read,
+    Write,
+}
+
+impl SqlAccess {
+    pub const fn as_str(self) -> &'static str {
+        match self {
+            Self::Read => "read",
+            Self::Write => "write",
+        }
+    }
+}
+
+impl Condition {
+    /// Returns whether this is `{ any: true }`.
+    pub fn is_free(&self) -> bool {
+        *self
+            == Self::Tests(Tests {
+                any: Some(true),
+                ..Tests::default()
+            })
+    }
+
+    /// Returns predicates such as `is under ./data`.
+    pub fn describe(&self) -> Vec<String> {
+        let tests = match self {
+            Self::Values(values) => {
+                return vec![format!("is {}", any_of(values.iter().map(|it| json!(it))))];
+            }
+            Self::Tests(tests) => tests,
+        };
+        let mut parts = Vec::new();
+        for (verb, values) in [
+            ("is under", &tests.under),
+            ("is in the domain", &tests.domain),
+            ("starts with", &tests.starts_with),
+        ] {
+            parts.extend(
+                values
+                    .iter()
+                    .map(|it| format!("{verb} {}", any_of(it.iter()))),
+            );
+        }
+        for (limit, bound) in [("least", &tests.min), ("most", &tests.max)] {
+            parts.extend(bound.iter().map(|it| format!("is at {limit} {it}")));
+        }
+        parts.extend(tests.sql.map(|it| match it {
+            SqlAccess::Read => "is SQL that only reads".to_owned(),
+            SqlAccess::Write => "is SQL that may write".to_owned(),
+        }));
+        parts.extend(tests.any.map(|_| "is anything".to_owned()));
+        parts
+    }
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
 pub enum Decision {
     Allow,
     Ask,
     Deny,
+}
+
+impl Decision {
+    pub const fn as_str(self) -> &'static str {
+        match self {
+            Self::Allow => "allow",
+            Self::Ask => "ask",
+            Self::Deny => "deny",
+        }
+    }
 }
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
@@ -126,6 +204,20 @@ impl fmt::Display for Text {
 }
 
 impl Rule {
+    /// Identifies the rule by what it decides. Its position and its `reason` make no difference.
+    pub fn id(&self) -> String {
+        let content = Self {
+            reason: None,
+            ..self.clone()
+        };
+        crate::truncate::chars(&crate::facts::facts_digest(&content).to_string(), 12)
+    }
+
+    /// Returns whether the rule has an empty value, which a project file's reader records as an empty `amount`.
+    pub fn is_unfinished(&self) -> bool {
+        self.amount == Some(Text::String(String::new()))
+    }
+
     /// Returns `None` unless the rule has exactly one decision.
     pub fn decision(&self) -> Option<(Decision, &Several<String>)> {
         match (&self.allow, &self.ask, &self.deny) {
@@ -142,35 +234,14 @@ impl Rule {
             || self.amount.is_some()
             || self.agent.is_some()
             || self.user.is_some()
+            || self.channel.is_some()
     }
 
     /// Describes the conditions in the file's own words.
     pub fn describe_conditions(&self) -> String {
         let mut parts = Vec::new();
         for (name, condition) in &self.when {
-            match condition {
-                Condition::Values(values) => parts.push(format!(
-                    "{name} is {}",
-                    any_of(values.iter().map(|it| json!(it)))
-                )),
-                Condition::Tests(tests) => {
-                    let lists = [
-                        ("is under", &tests.under),
-                        ("is in the domain", &tests.domain),
-                        ("starts with", &tests.starts_with),
-                    ];
-                    for (verb, values) in lists {
-                        parts.extend(
-                            values
-                                .as_ref()
-                                .map(|it| format!("{name} {verb} {}", any_of(it.iter()))),
-                        );
-                    }
-                    for (limit, bound) in [("least", &tests.min), ("most", &tests.max)] {
-                        parts.extend(bound.iter().map(|it| format!("{name} is at {limit} {it}")));
-                    }
-                }
-            }
+            parts.extend(condition.describe().iter().map(|it| format!("{name} {it}")));
         }
         parts.extend(self.amount.as_ref().map(|it| format!("the amount is {it}")));
         parts.extend(
@@ -183,6 +254,11 @@ impl Rule {
                 .as_ref()
                 .map(|it| format!("the user is {}", any_of(it.iter()))),
         );
+        parts.extend(
+            self.channel
+                .iter()
+                .map(|it| format!("the channel is {}", any_of(it.iter()))),
+        );
         parts.extend(self.limit.as_ref().map(|it| format!("up to {it}")));
         parts.join(", ")
     }
@@ -191,7 +267,7 @@ impl Rule {
         let Some((decision, tools)) = self.decision() else {
             return String::new();
         };
-        let verb = format!("{decision:?}").to_lowercase();
+        let verb = decision.as_str();
         let tools: Vec<_> = tools.iter().map(String::as_str).collect();
         let details = [
             self.only.map(|it| format!("only {it:?}").to_lowercase()),

@@ -100,6 +100,8 @@ step_errors! {
     ToolJustReady = "TOOL_JUST_READY", NotDone, Transient;
     NotServed = "NOT_SERVED", NotDone, Permanent;
     InvalidInput = "INVALID_INPUT", NotDone, Permanent;
+    /// A path leads to a file to which other rules apply, usually through a symbolic link.
+    PathRedirected = "PATH_REDIRECTED", NotDone, Permanent;
 
     // MCP servers.
     ToolTimeout = "TOOL_TIMEOUT", MayBeRunning, Transient;

@@ -262,6 +262,9 @@ document! {
         #[serde(default, skip_serializing_if = "Option::is_none")]
         #[schemars(extend("x-pii" = true))]
         end_user: Option<String>,
+        /// The teams whose grants the end user has, or else the host. Omitted unless a policy reads `context.caller`.
+        #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+        teams: BTreeSet<String>,
         /// What the task read before the step's inputs were chosen.
         #[serde(default, skip_serializing_if = "Vec::is_empty")]
         reads: Vec<TaskRead>,

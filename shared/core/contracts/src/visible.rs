@@ -18,6 +18,41 @@ pub struct VisibleInput {
     /// path is unreadable.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub base: Option<String>,
+    /// Like `from`, for a call's other targets of the same kind. Policy is also evaluated with each of them in this
+    /// input's place.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub others: BTreeMap<String, BTreeSet<String>>,
+    /// For the type `path`: the folders that a symbolic link must not lead out of, by skill or action.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub allowed: BTreeMap<String, BTreeSet<String>>,
+    /// For the type `path`: the folders that a symbolic link must not lead into, by skill or action.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub restricted: BTreeMap<String, BTreeSet<String>>,
+}
+
+impl VisibleInput {
+    pub const fn new(kind: ValueType) -> Self {
+        Self {
+            kind,
+            from: BTreeMap::new(),
+            base: None,
+            others: BTreeMap::new(),
+            allowed: BTreeMap::new(),
+            restricted: BTreeMap::new(),
+        }
+    }
+
+    /// Returns the folders that policies compare this input with.
+    pub fn folders(&self) -> impl Iterator<Item = &String> {
+        self.allowed
+            .values()
+            .chain(self.restricted.values())
+            .flatten()
+    }
+
+    pub fn has_folders(&self) -> bool {
+        self.folders().next().is_some()
+    }
 }
 
 /// How the values of a visible input are parsed and normalized.
@@ -39,6 +74,8 @@ pub enum ValueType {
     Account,
     /// A shell script, or a list that contains a program and its arguments.
     Command,
+    /// SQL, which policies see as `read` or `write`.
+    Sql,
 }
 
 /// What a step's inputs contain for one visible input.
@@ -50,6 +87,20 @@ pub struct InputReading {
     /// The first value that could not be read, if any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub unreadable: Option<UnreadableValue>,
+    /// The call's other targets of the same kind.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub others: Vec<OtherTarget>,
+}
+
+/// A value in another argument of the same kind.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct OtherTarget {
+    /// A JSON pointer into the step's inputs.
+    pub at: String,
+    /// Omitted if it has another type, such as a phone number beside an email address. It then matches no condition.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub value: Option<NormalizedValue>,
 }
 
 /// A value and its location.

@@ -134,3 +134,17 @@ fn is_hidden(c: char) -> bool {
 
 /// The end of the explanation of an execution that waits for a draft which nobody is likely to send.
 pub const NO_PLANNER: &str = "No playbook matches the text, and no external planner is connected.";
+
+/// Splits a name in camel case or snake case, a path or a sentence into lowercase words.
+pub fn words(name: &str) -> Vec<String> {
+    let mut spaced = String::new();
+    let mut follows_lower = false;
+    for c in name.chars() {
+        if c.is_uppercase() && follows_lower {
+            spaced.push(' ');
+        }
+        follows_lower = c.is_lowercase();
+        spaced.push(if c.is_alphanumeric() { c } else { ' ' });
+    }
+    spaced.split_whitespace().map(str::to_lowercase).collect()
+}

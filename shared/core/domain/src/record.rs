@@ -79,6 +79,7 @@ pub fn with_payloads(
         calls: None,
         values: Some(values::of(known, events)),
         secrets_masked: None,
+        lacks_planner: None,
         position: Some(position),
     }
 }

@@ -8,7 +8,7 @@
 //! * `attempt`: the calls that have not been allowed to start
 //! * [`call`]: the facts that a task gives a step, and the event that records the step
 //! * `evidence`: the signs of an injection
-//! * `folders`, `sites`: what a folder or a site covers
+//! * `sites`: what a site covers
 //! * [`identical`]: the steps that a call repeats
 //! * [`requests`]: the decisions on requests to declare, revoke and close
 //! * `origin`: where the value of a sensitive input came from
@@ -26,7 +26,6 @@ mod amounts;
 mod attempt;
 pub mod call;
 mod evidence;
-mod folders;
 pub mod identical;
 mod origin;
 pub mod request_text;

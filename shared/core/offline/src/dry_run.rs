@@ -256,6 +256,7 @@ impl<'a> DryRun<'a> {
                     by: Requester {
                         id: Some(id),
                         kind: None,
+                        via: None,
                         grants,
                     }
                     .into_actor()

@@ -5,7 +5,7 @@ use contracts::{
     canonical::Digest,
     event::Event,
     events::{executor::FailureCode, planner::RejectionCause},
-    facts::{ApprovalRule, StepVerdict},
+    facts::{ApprovalRule, StepVerdict, VerdictCause},
     ids::StepId,
     plan::{Finding, PlanStep, RiskTier, Verdict},
 };
@@ -53,6 +53,8 @@ pub struct StepReport {
     /// The IDs of the rules that determined the verdict.
     pub rules: Vec<String>,
     pub reasons: Vec<String>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub causes: Vec<VerdictCause>,
     pub approval: Option<ApprovalRule>,
     /// Whether policy evaluates the step again before it starts, possibly with a different result.
     pub provisional: bool,
@@ -88,6 +90,7 @@ impl StepReport {
             risk: RiskTier::Blocked,
             rules: Vec::new(),
             reasons: Vec::new(),
+            causes: Vec::new(),
             approval: None,
             provisional: false,
             skipped: false,
@@ -100,6 +103,7 @@ impl StepReport {
         self.provisional = provisional;
         self.rules.clone_from(&verdict.policy_ids);
         self.reasons.clone_from(&verdict.reasons);
+        self.causes.clone_from(&verdict.causes);
         self.approval.clone_from(&verdict.approval);
     }
 

@@ -7,9 +7,10 @@ use compiler::batch::size_bound;
 use contracts::{
     batch::ItemRef,
     facts::{Actor, ActorType},
-    ids::{PrincipalId, StepId},
+    ids::{PrincipalId, StepId, TaskId, uuid_v5},
     plan::{Mode, Plan, PlanStep, Start},
     registry::Role,
+    task::TaskScope,
     time::Timestamp,
 };
 use domain::execution::intake::Submission;
@@ -64,6 +65,9 @@ pub struct Requester {
     /// Grants in addition to those of the role `submitter`, or of the role `agent` for an agent.
     #[serde(default)]
     pub grants: BTreeSet<String>,
+    /// The channel that acts for the requester, or the person who runs an agent.
+    #[serde(skip)]
+    pub via: Option<PrincipalId>,
 }
 
 impl Requester {
@@ -74,6 +78,10 @@ impl Requester {
         } else {
             Role::Submitter
         };
+        let task = (kind == ActorType::Agent && self.via.is_some()).then(|| TaskScope {
+            id: TaskId::of(uuid_v5(&uuid::Uuid::nil(), b"offline")),
+            subtask: None,
+        });
         Ok(Actor {
             kind,
             id: self.id.map_or_else(|| "submitter".parse(), Ok)?,
@@ -82,10 +90,10 @@ impl Requester {
                 .map(|it| it.as_str().to_owned())
                 .chain(self.grants)
                 .collect(),
-            via: None,
+            via: self.via,
             name_since: None,
             client: None,
-            task: None,
+            task,
         })
     }
 }

@@ -10,7 +10,10 @@ use contracts::{
 };
 use serde::Serialize;
 
-use crate::{bundle_error::BundleError, limits::check::is_skill_or_action, load::is_identifier};
+use crate::{
+    bundle_error::BundleError, limits::check::is_skill_or_action, load::is_identifier,
+    ordered::labels::Labels,
+};
 
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize)]
 #[serde(rename_all = "camelCase")]
@@ -51,6 +54,9 @@ pub struct Annotations {
     /// `@description("…")`.
     #[serde(skip)]
     pub description: Option<String>,
+    /// What a generated policy states about its rule or budget.
+    #[serde(skip)]
+    pub labels: Labels,
 }
 
 /// The maximum quorum. A larger one would be impractical for a single step.
@@ -159,6 +165,7 @@ impl Annotations {
                     "false" => parsed.confirm = Some(Confirm::Never),
                     _ => malformed("confirm", "use `true`, `task` or `false`"),
                 },
+                _ if parsed.labels.add(name, value).is_some() => {}
                 unknown => errors.push(BundleError::AnnotationUnknown {
                     at: at.to_owned(),
                     policy: id.to_owned(),

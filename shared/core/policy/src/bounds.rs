@@ -10,6 +10,7 @@ use crate::{
     bundle_error::{BundleError, policy_path},
     load,
     nesting::{self, Size},
+    ordered,
 };
 
 /// Maximum combined size of all source text, in bytes.
@@ -29,14 +30,26 @@ const STRING_BYTES_MAX: usize = 8 * 1024;
 /// and may report an error each time. The shipped bundle needs a few thousand checks.
 const CHECKS_MAX: usize = 1_000_000;
 
+/// What each ordered rule adds to that limit.
+const CHECKS_PER_RULE: usize = 1_000;
+
 /// Returns a finding for each limit that the bundle exceeds.
 pub fn findings(bundle: &Bundle) -> Vec<BundleFinding> {
     let texts = bundle.policies.values().chain([&bundle.schema]);
     let bytes: usize = texts.map(String::len).sum();
-    if bytes > BYTES_MAX {
-        return vec![limit_exceeded("bytes of text", BYTES_MAX).finding_at("")];
+    let bytes_max = if ordered::is_used_by(bundle) {
+        ordered::BYTES_MAX
+    } else {
+        BYTES_MAX
+    };
+    if bytes > bytes_max {
+        return vec![limit_exceeded("bytes of text", bytes_max).finding_at("")];
     }
-    let mut findings = Vec::new();
+    let mut findings = bundle
+        .edited()
+        .map(|it| crate::pending::locate(findings(&it)))
+        .unwrap_or_default();
+    let rules = ordered::count(bundle).min(ordered::POLICIES_MAX);
     let mut policies = Size::default();
     for (file, text) in &bundle.policies {
         let size = nesting::size_of_policies(text);
@@ -47,7 +60,7 @@ pub fn findings(bundle: &Bundle) -> Vec<BundleFinding> {
         policies.statements += size.statements;
         policies.operators += size.operators;
     }
-    if policies.statements > POLICIES_MAX {
+    if policies.statements > POLICIES_MAX + rules {
         findings.push(limit_exceeded("policies", POLICIES_MAX).finding_at("/policies"));
     }
     if nesting::size_of_schema(&bundle.schema).commas > SCHEMA_ITEMS_MAX {
@@ -56,7 +69,8 @@ pub fn findings(bundle: &Bundle) -> Vec<BundleFinding> {
     }
     // Let Cedar parse the schema only if no other limit was exceeded.
     if findings.is_empty()
-        && policies.operators.saturating_mul(count_type_pairs(bundle)) > CHECKS_MAX
+        && policies.operators.saturating_mul(count_type_pairs(bundle))
+            > CHECKS_MAX + rules * CHECKS_PER_RULE
     {
         let item_kind =
             "operators, counted once for each pair of types that the schema's actions apply to";

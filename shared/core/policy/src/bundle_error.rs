@@ -53,6 +53,12 @@ pub enum BundleError {
         value: String,
         expected: &'static str,
     },
+    #[error(
+        "policy `{policy}`: `@rule` is only for generated policies, which must all be in one file and keep their scope: remove the annotation, or edit the rule instead"
+    )]
+    RuleMalformed { policy: String },
+    #[error("the pending edit defines `{name}` differently: rename it there, or remove `pending`")]
+    PendingConflict { name: String },
     /// There must be enough approvers to reach the quorum.
     #[error(
         "{at}policy `{policy}`: a quorum of {quorum} cannot be reached with {approvers} listed approvers"
@@ -173,7 +179,8 @@ impl BundleError {
             Self::IdMalformed { .. } => "POLICY_ID_MALFORMED",
             Self::IdDuplicate { .. } => "POLICY_ID_DUPLICATE",
             Self::AnnotationUnknown { .. } => "ANNOTATION_UNKNOWN",
-            Self::AnnotationMalformed { .. } => "ANNOTATION_MALFORMED",
+            Self::PendingConflict { .. } => "PENDING_CONFLICT",
+            Self::AnnotationMalformed { .. } | Self::RuleMalformed { .. } => "ANNOTATION_MALFORMED",
             Self::QuorumUnreachable { .. } => "QUORUM_UNREACHABLE",
             Self::ApproversMissing { .. } => "APPROVERS_MISSING",
             Self::Validation { .. } => "POLICY_INVALID",

@@ -2,12 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use cedar_policy::{Authorizer, Context, Decision, Effect, PolicySet};
+use cedar_policy::{Authorizer, Context, Decision, Effect, Entities, PolicySet, Request};
 use contracts::{
-    facts::{Amount, Facts, StepFacts, TextSignal},
+    facts::{Amount, Facts, StepFacts, TextSignal, VerdictCause},
     ids::{ActionName, SkillKey},
     limit::{InputType, Limit},
     plan::Verdict,
+    rule::Decision as RuleDecision,
     task::TaskSettings,
 };
 use jiff::tz::TimeZone;
@@ -19,6 +20,7 @@ use crate::{
     dependencies::InputFact,
     limits::context::BundleFacts,
     offered::{OfferCache, condition::LazyCondition},
+    ordered::{OrderedRules, limits::ListedValues, selection::Selection},
     overlay::Overlay,
     request::{CedarAction, InputContext, PreparedRequest, Principal, Vocabulary},
     slices::Slices,
@@ -29,6 +31,10 @@ use crate::{
 pub(crate) const BUILT_IN: &str = "core";
 
 #[derive(Debug)]
+#[expect(
+    clippy::struct_excessive_bools,
+    reason = "independent facts that policies read"
+)]
 pub struct Engine {
     pub(crate) vocabulary: Vocabulary,
     pub(crate) thresholds: BTreeMap<String, i64>,
@@ -36,6 +42,12 @@ pub struct Engine {
     pub(crate) assisted: Slices,
     /// The permits that [reclassify](crate::reclassification) the calls that they match.
     pub(crate) reclassifying: Slices,
+    pub(crate) ordered: OrderedRules,
+    pub(crate) listed_values: ListedValues,
+    /// The bundle with its [pending edit](crate::pending) applied.
+    pub(crate) pending: Option<Box<Self>>,
+    /// Whether any policy reads `context.caller`.
+    pub(crate) uses_caller: bool,
     pub(crate) trial: BTreeSet<String>,
     pub(crate) policies: BTreeMap<String, LoadedPolicy>,
     /// The IDs of the publishers in the bundle's trust document.
@@ -94,6 +106,22 @@ pub(crate) struct Ruling {
     pub lowered_by: BTreeSet<String>,
     /// Reasons that do not come from a policy's `@reason`.
     pub reasons: Vec<String>,
+    /// The deciding rule, and the condition that kept an earlier `allow` from matching.
+    pub causes: Vec<VerdictCause>,
+}
+
+impl LoadedPolicy {
+    /// Returns whether it stands for the calls beyond a rule's limit. Such a policy has no text of its own.
+    pub fn is_over_limit(&self) -> bool {
+        self.text.is_empty()
+    }
+
+    /// Returns whether it applies to every call to a tool, and therefore explains less than a rule does.
+    pub fn is_general(&self) -> bool {
+        self.annotations.labels.rule.is_none()
+            && !self.is_over_limit()
+            && !self.text.contains("context")
+    }
 }
 
 impl Ruling {
@@ -110,18 +138,37 @@ impl Ruling {
             automatic_by: BTreeSet::new(),
             lowered_by: BTreeSet::new(),
             reasons: Vec::new(),
+            causes: Vec::new(),
         }
     }
 }
 
 /// The result of one Cedar authorization request.
 pub(crate) struct AuthorizationResult {
-    allowed: bool,
+    pub allowed: bool,
     /// The IDs of the policies that determined the result: the matching `permit` policies if allowed, otherwise the
     /// matching `forbid` policies.
     pub deciding: BTreeSet<String>,
     /// Policies that failed to evaluate. Cedar skips them, so a failing `forbid` would otherwise fail open.
     pub failed: BTreeMap<String, String>,
+}
+
+impl AuthorizationResult {
+    pub fn of(request: &Request, policies: &PolicySet, entities: &Entities) -> Self {
+        let response = Authorizer::new().is_authorized(request, policies, entities);
+        let diagnostics = response.diagnostics();
+        Self {
+            allowed: response.decision() == Decision::Allow,
+            deciding: diagnostics.reason().map(ToString::to_string).collect(),
+            failed: diagnostics
+                .errors()
+                .map(|error| {
+                    let cedar_policy::AuthorizationError::PolicyEvaluationError(error) = error;
+                    (error.policy_id().to_string(), error.inner().to_string())
+                })
+                .collect(),
+        }
+    }
 }
 
 impl Engine {
@@ -132,7 +179,32 @@ impl Engine {
 
     /// Returns the IDs of the policies that can permit a step to run automatically.
     pub fn automatic_permit_ids(&self) -> BTreeSet<String> {
-        self.autonomous.permit_ids()
+        let allows = self
+            .ordered
+            .iter()
+            .filter(|it| it.decision == RuleDecision::Allow);
+        let mut ids = self.autonomous.permit_ids();
+        ids.extend(allows.map(|it| it.id.clone()));
+        ids
+    }
+
+    /// Names a policy as its author knows it.
+    pub(crate) fn name_policy(&self, id: &str) -> String {
+        self.rule_number(id)
+            .map_or_else(|| format!("policy `{id}`"), |it| format!("rule {it}"))
+    }
+
+    /// Returns the position of the rule that a policy was compiled from.
+    pub(crate) fn rule_number(&self, id: &str) -> Option<u32> {
+        Some(
+            self.policies
+                .get(id)?
+                .annotations
+                .labels
+                .rule
+                .as_ref()?
+                .number,
+        )
     }
 
     pub const fn overlay(&self) -> &Overlay {
@@ -148,6 +220,9 @@ impl Engine {
             inputs: inputs.collect(),
             visible: BTreeMap::new(),
             time: step.time,
+            has_caller: self.uses_caller,
+            overlay: Some(&self.overlay),
+            only_rule: None,
             limits: limits.collect(),
             task: if self.uses_task {
                 step.task.as_deref().map(|task| (step, task))
@@ -164,11 +239,25 @@ impl Engine {
 
     /// Returns the sorted IDs of the policies that are evaluated for a step with this action.
     pub fn applicable_policies(&self, skill: &SkillKey, action: &ActionName) -> BTreeSet<&str> {
-        [&self.autonomous, &self.assisted]
+        self.applicable_ids(skill, action).collect()
+    }
+
+    /// Like [`Self::applicable_policies`], in no order and with repetitions.
+    fn applicable_ids<'a>(
+        &'a self,
+        skill: &SkillKey,
+        action: &ActionName,
+    ) -> impl Iterator<Item = &'a str> + use<'a> {
+        let slices = [&self.autonomous, &self.assisted].map(|it| it.for_action(skill, action));
+        let unordered = slices
             .into_iter()
-            .flat_map(|slices| slices.for_action(skill, action).all.policies())
-            .map(|policy| policy.id().as_ref())
-            .collect()
+            .flat_map(|it| it.all.policies())
+            .map(|policy| policy.id().as_ref());
+        self.ordered
+            .for_action(skill, action)
+            .into_iter()
+            .map(|it| it.id.as_str())
+            .chain(unordered)
     }
 
     /// Returns whether a policy that matched a step is a reason for its verdict. A verdict also records the permits that a
@@ -179,7 +268,12 @@ impl Engine {
         (skill, action): (&SkillKey, &ActionName),
         verdict: Verdict,
     ) -> bool {
+        let rule = self
+            .policies
+            .get(id)
+            .filter(|it| it.annotations.labels.rule.is_some());
         match verdict {
+            Verdict::Autonomous if rule.is_some_and(|it| it.effect == Effect::Permit) => true,
             Verdict::Autonomous => self
                 .autonomous
                 .for_action(skill, action)
@@ -203,9 +297,7 @@ impl Engine {
 
     /// Returns whether any policy that is evaluated for the step reads one of `facts`.
     pub(crate) fn reads(&self, step: &StepFacts, facts: &BTreeSet<InputFact>) -> bool {
-        let considered = self
-            .applicable_policies(&step.uses.key, &step.action)
-            .into_iter();
+        let considered = self.applicable_ids(&step.uses.key, &step.action);
         let mut policies = considered.filter_map(|id| self.policies.get(id));
         policies.any(|policy| !policy.reads.is_disjoint(facts))
     }
@@ -243,6 +335,7 @@ impl Engine {
         subject: (&Facts, Principal<'_>),
         moved: Option<&Amount>,
         (step, bundle_facts): (&StepFacts, &BundleFacts<'_>),
+        selection: &Selection<'_>,
         provisional: bool,
     ) -> Result<Ruling, RequestBuildError> {
         let prepared =
@@ -257,6 +350,7 @@ impl Engine {
         };
         let run_query = |cedar_action, context: Context| {
             self.authorize(&prepared, cedar_action, context, &slice(cedar_action).all)
+                .map(|it| selection.add_to(it, cedar_action))
         };
         let autonomous = run_query(CedarAction::RunAutonomous, context.clone())?;
         let assisted = run_query(CedarAction::RunAssisted, context.clone())?;
@@ -276,7 +370,8 @@ impl Engine {
         } else {
             (BTreeSet::new(), assisted.deciding.clone())
         };
-        let automatic_by = self.automatic_permits(&prepared, step, &context, &autonomous)?;
+        let mut automatic_by = self.automatic_permits(&prepared, step, &context, &autonomous)?;
+        automatic_by.extend(selection.allow().cloned());
         let (mut unsettled, mut settled): (BTreeSet<String>, BTreeSet<String>) = autonomous
             .deciding
             .iter()
@@ -314,17 +409,13 @@ impl Engine {
                 let permits = &slice(CedarAction::RunAssisted).permits;
                 let now = self.authorize(&prepared, CedarAction::RunAssisted, context, permits)?;
                 let mut ids = permits.policies().map(cedar_policy::Policy::id);
-                Ok(now.allowed || ids.any(|id| depends_on_unknown(id.as_ref())))
+                let rules = self.ordered.for_action(&step.uses.key, &step.action);
+                Ok(selection.may_permit(&rules, depends_on_unknown)
+                    || now.allowed
+                    || ids.any(|id| depends_on_unknown(id.as_ref())))
             };
             if provisional && !forbidden && may_be_permitted()? {
-                let when = if step.inputs_known {
-                    "before it starts"
-                } else {
-                    "when the inputs are known"
-                };
-                reasons.push(format!(
-                    "not permitted based on the facts known so far; it will be evaluated again {when}"
-                ));
+                reasons.push(provisional_reason(step));
                 Verdict::Assist
             } else {
                 if assisted.deciding.is_empty() {
@@ -345,6 +436,7 @@ impl Engine {
             denied_by,
             automatic_by,
             reasons,
+            causes: selection.causes.clone(),
             ..Ruling::empty(verdict)
         })
     }
@@ -399,6 +491,17 @@ impl Engine {
             .all
             .policies();
         let mut ids: Vec<&str> = slice.map(|policy| policy.id().as_ref()).collect();
+        let rules = self.ordered.for_action(&step.uses.key, &step.action);
+        // A rule after one that certainly matches is never reached.
+        let is_certain = |id: &String| {
+            reads(id).is_none() && ruling.assisted_by.iter().all(|it| it.contains(id))
+        };
+        let reached = rules.into_iter().take_while(|it| !is_certain(&it.id));
+        ids.extend(
+            reached
+                .filter(|it| it.decision == RuleDecision::Deny)
+                .map(|it| it.id.as_str()),
+        );
         ids.sort_unstable();
         let forbids = ids
             .into_iter()
@@ -428,19 +531,11 @@ impl Engine {
         let request = self
             .vocabulary
             .request(prepared, cedar_action, context, None)?;
-        let response = Authorizer::new().is_authorized(&request, policies, prepared.entities());
-        let diagnostics = response.diagnostics();
-        Ok(AuthorizationResult {
-            allowed: response.decision() == Decision::Allow,
-            deciding: diagnostics.reason().map(ToString::to_string).collect(),
-            failed: diagnostics
-                .errors()
-                .map(|error| {
-                    let cedar_policy::AuthorizationError::PolicyEvaluationError(error) = error;
-                    (error.policy_id().to_string(), error.inner().to_string())
-                })
-                .collect(),
-        })
+        Ok(AuthorizationResult::of(
+            &request,
+            policies,
+            prepared.entities(),
+        ))
     }
 
     /// Returns the policies in `unsettled` that forbid `runAssisted` even if the unresolved inputs turn out to
@@ -508,6 +603,15 @@ fn supersets(found: &BTreeSet<TextSignal>) -> Vec<BTreeSet<TextSignal>> {
         sets.extend(with);
     }
     sets
+}
+
+fn provisional_reason(step: &StepFacts) -> String {
+    let when = if step.inputs_known {
+        "before it starts"
+    } else {
+        "when the inputs are known"
+    };
+    format!("not permitted based on the facts known so far; it will be evaluated again {when}")
 }
 
 fn default_deny_reason(autonomous: bool) -> String {

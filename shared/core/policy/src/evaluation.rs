@@ -158,6 +158,7 @@ pub(crate) fn initial_verdict(
             confirmable: None,
             waived: None,
             denied_by: Vec::new(),
+            causes: Vec::new(),
         };
     };
     if step.uses != planned.uses || step.action != planned.action {
@@ -191,7 +192,13 @@ pub(crate) fn evaluate_cached(
         };
     };
     let moved = flow::total_amount(facts, id, step);
-    let evaluate = || evaluate_uncached(engine, facts, moved.as_ref(), step, dynamic);
+    let evaluate = || {
+        let with = |engine| evaluate_uncached(engine, facts, moved.as_ref(), step, dynamic);
+        match &engine.pending {
+            Some(pending) => engine.stricter(with(engine), with(pending)),
+            None => with(engine),
+        }
+    };
     engine
         .verdict_cache
         .get_or_evaluate(facts, moved.as_ref(), step, dynamic, evaluate)
@@ -232,7 +239,7 @@ fn evaluate_uncached(
         let reason = "the task has ended, so its agent can no longer run the call";
         return blocked(step, vec![reason.to_owned()]);
     }
-    match engine.evaluate_values(facts, moved, step, dynamic) {
+    match engine.evaluate_values(facts, moved, step, dynamic, None) {
         Ok(ruling) => {
             let mut verdict = verdict_from_ruling(engine, facts, step, dynamic, &ruling);
             verdict.excludes_batch =
@@ -280,29 +287,10 @@ pub(crate) fn verdict_from_ruling(
     if tier == RiskTier::Blocked {
         verdict = Verdict::Blocked;
     }
-    if !step.unread_amount.is_empty() {
-        let amount = BTreeSet::from([InputFact::Amount]);
-        let dependent_policy = engine.find_dependent_policy(&amount, step, ruling);
-        reasons.push(reason_text::describe_unreadable_amount(
-            &step.unread_amount,
-            dependent_policy,
-        ));
-        if dependent_policy.is_some() {
-            verdict = Verdict::Blocked;
-        }
-    }
-    if !blind.is_empty() {
-        let dependent_policy = engine.find_dependent_policy(&blind, step, ruling);
-        reasons.extend(describe::unknown_totals(
-            engine,
-            &facts.actor,
-            step,
-            &blind,
-            ruling,
-        ));
-        if dependent_policy.is_some() {
-            verdict = Verdict::Blocked;
-        }
+    let (is_denied, unknowns) = check_unknowns(engine, facts, step, (ruling, &blind));
+    reasons.extend(unknowns);
+    if is_denied {
+        verdict = Verdict::Blocked;
     }
     if verdict == Verdict::Autonomous && tier == RiskTier::High {
         verdict = Verdict::Assist;
@@ -330,11 +318,16 @@ pub(crate) fn verdict_from_ruling(
         }
     }
     let lowered = ruling.lowered_by.iter();
-    reasons
-        .extend(lowered.map(|id| format!("policy `{id}` lowers the declared risk of this call")));
+    reasons.extend(lowered.map(|id| {
+        format!(
+            "{} lowers the declared risk of this call",
+            engine.name_policy(id)
+        )
+    }));
     let signals = tier::text_signals(facts, step);
     let usage = describe::step_usage(engine, &facts.actor, step, ruling);
-    let mut ranked = reason_text::of_policies(engine, step, ruling, verdict);
+    let causes = crate::ordered::wording::causes(engine, step, ruling, verdict);
+    let mut ranked = reason_text::of_policies(engine, step, (ruling, &causes), verdict);
     ranked.extend(signals.map(|it| reason_text::of_signal(it, verdict)));
     ranked.extend(reasons.into_iter().map(|it| (Rank::Runtime, it)));
     ranked.extend(usage.into_iter().map(|it| (Rank::Context, it)));
@@ -343,6 +336,7 @@ pub(crate) fn verdict_from_ruling(
         verdict,
         tier,
         reasons: reason_text::in_order(ranked),
+        causes,
         policy_ids: ruling
             .definite
             .iter()
@@ -367,6 +361,37 @@ pub(crate) fn verdict_from_ruling(
         },
     };
     apply_trial(engine, facts, step, decided)
+}
+
+/// Returns whether a policy depends on an amount or a total that cannot be determined, and describes those.
+fn check_unknowns(
+    engine: &Engine,
+    facts: &Facts,
+    step: &StepFacts,
+    (ruling, totals): (&Ruling, &BTreeSet<InputFact>),
+) -> (bool, Vec<String>) {
+    let mut is_denied = false;
+    let mut reasons = Vec::new();
+    if !step.unread_amount.is_empty() {
+        let amount = BTreeSet::from([InputFact::Amount]);
+        let dependent_policy = engine.find_dependent_policy(&amount, step, ruling);
+        reasons.push(reason_text::describe_unreadable_amount(
+            &step.unread_amount,
+            dependent_policy,
+        ));
+        is_denied |= dependent_policy.is_some();
+    }
+    if !totals.is_empty() {
+        reasons.extend(describe::unknown_totals(
+            engine,
+            &facts.actor,
+            step,
+            totals,
+            ruling,
+        ));
+        is_denied |= engine.find_dependent_policy(totals, step, ruling).is_some();
+    }
+    (is_denied, reasons)
 }
 
 /// Lets a step in trial mode run without the approval that policy requires, and records that approval.
@@ -458,5 +483,6 @@ fn blocked(step: &StepFacts, reasons: Vec<String>) -> StepVerdict {
         confirmable: None,
         waived: None,
         denied_by: Vec::new(),
+        causes: Vec::new(),
     }
 }

@@ -1,7 +1,10 @@
 //! The parts of a bundle that let calls run without the approval that they would otherwise require: lowered risks and
 //! trial mode. Outside development, adding one takes two administrators.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 use contracts::{
     bundle::{ALL_TOOLS, Bundle, BundleFinding},
@@ -29,17 +32,22 @@ pub(crate) struct Exemptions {
     /// The ID of each policy that lowers a risk, by a digest of everything that determines which calls it matches.
     lowerings: BTreeMap<Digest, String>,
     trial: BTreeSet<String>,
+    /// Its ordered rules are compared by their meaning instead.
+    engine: Option<Arc<Engine>>,
 }
 
 impl Exemptions {
-    pub fn of(bundle: &Bundle, engine: &Engine) -> Self {
+    pub fn of(bundle: &Bundle, engine: &Arc<Engine>) -> Self {
         let policies = engine.policies.iter();
         let lowerings = policies
-            .filter(|(_, it)| !it.annotations.lowers_risk.is_empty())
+            .filter(|(_, it)| {
+                !it.annotations.lowers_risk.is_empty() && it.annotations.labels.rule.is_none()
+            })
             .map(|(id, it)| (scope_digest(bundle, it), id.clone()));
         Self {
             lowerings: lowerings.collect(),
             trial: bundle.trial.clone(),
+            engine: Some(Arc::clone(engine)),
         }
     }
 
@@ -53,7 +61,12 @@ impl Exemptions {
         let trials = trials
             .filter(|it| !is_on_trial(&confirmed.trial, it))
             .map(|it| format!("trial mode starts for `{it}`"));
-        let added: Vec<_> = lowerings.chain(trials).collect();
+        let actions = self
+            .engine
+            .iter()
+            .flat_map(|it| it.newly_lowered(confirmed.engine.as_deref()));
+        let rules = actions.map(|it| format!("a rule lowers the risk of more calls to `{it}`"));
+        let added: Vec<_> = lowerings.chain(rules).chain(trials).collect();
         (!added.is_empty()).then(|| BundleFinding {
             path: String::new(),
             code: SECOND_PERSON_REQUIRED.to_owned(),
@@ -67,11 +80,15 @@ impl Exemptions {
 }
 
 impl Engine {
-    /// Returns each action whose risk is lowered, with the policy that lowers it. The policy's annotations are
-    /// omitted, because they contain the number of its rule.
+    /// Returns each action whose risk is lowered, with the policy that lowers it, without its annotations. For
+    /// ordered rules, see [`Self::newly_lowered`].
     pub fn risk_lowerings(&self) -> BTreeSet<(String, String)> {
         let mut lowerings = BTreeSet::new();
-        for policy in self.policies.values() {
+        for policy in self
+            .policies
+            .values()
+            .filter(|it| it.annotations.labels.rule.is_none())
+        {
             for action in &policy.annotations.lowers_risk {
                 let lines = policy.text.lines().filter(|it| !it.starts_with('@'));
                 lowerings.insert((action.clone(), lines.collect()));

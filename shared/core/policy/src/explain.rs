@@ -127,7 +127,12 @@ pub fn explain_step(
 }
 
 fn policy_text(engine: &Engine, id: &str) -> Option<PolicyText> {
-    let policy = engine.policies.get(id)?;
+    let Some(policy) = engine.policies.get(id) else {
+        return policy_text(
+            engine.pending.as_ref()?,
+            id.strip_suffix(crate::pending::SUFFIX)?,
+        );
+    };
     Some(PolicyText {
         file: policy.file.clone(),
         effect: match policy.effect {

@@ -11,6 +11,8 @@
 //! * [`effect`]: when two calls have the same or a similar effect
 //! * [`tasks`]: what policies see of the other calls of an agent
 //! * [`engine`]: a validated bundle, ready for evaluation; `references`: what its policies refer to
+//! * [`ordered`]: the rules of a project, of which the first match decides; `caller`: whom they apply to
+//! * [`pending`]: the restrictions of an edit that is not confirmed yet
 //! * [`bundle_error`]: bundle validation errors
 //! * [`bounds`]: size limits for a submitted bundle
 //! * [`annotations`]: the risk, approval and reason annotations of policies
@@ -28,6 +30,7 @@ pub mod annotations;
 pub mod approval;
 pub mod bounds;
 pub mod bundle_error;
+mod caller;
 pub mod causes;
 mod cedar_values;
 pub mod defaults;
@@ -44,7 +47,9 @@ pub mod limits;
 mod load;
 mod nesting;
 pub mod offered;
+pub mod ordered;
 pub mod overlay;
+pub mod pending;
 mod probe;
 pub mod reason_text;
 pub mod reclassification;

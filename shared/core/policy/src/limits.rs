@@ -59,7 +59,8 @@ impl Engine {
         let action = (!self.limits.is_empty()).then(|| resource_id(&step.uses.key, &step.action));
         self.limits.iter().filter(move |(_, limit)| {
             let is_action = |action: &String| limit.of.contains(action);
-            limit.of.contains(skill) || action.as_ref().is_some_and(is_action)
+            let has_tool = limit.of.contains(skill) || action.as_ref().is_some_and(is_action);
+            has_tool && self.listed_values.may_count(limit, step)
         })
     }
 

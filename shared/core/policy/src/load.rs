@@ -22,6 +22,7 @@ use crate::{
     limits::{check, window},
     nesting,
     offered::{OfferCache, condition::LazyCondition},
+    ordered::{self, OrderedRules, limits::ListedValues},
     overlay::{self, Overlay},
     probe::{incompatible_schema, probe},
     request::{CedarAction, Vocabulary},
@@ -50,10 +51,16 @@ struct LocatedPolicy<'b> {
     annotations: Annotations,
 }
 
+impl LocatedPolicy<'_> {
+    const fn is_ordered(&self) -> bool {
+        self.annotations.labels.rule.is_some()
+    }
+}
+
 impl Engine {
     /// Validates and loads a bundle. All errors are reported at once.
     pub fn load(bundle: &Bundle) -> Result<Self, Vec<BundleFinding>> {
-        build_engine(bundle)
+        build_engine(bundle)?.with_pending(bundle)
     }
 }
 
@@ -75,7 +82,14 @@ fn build_engine(bundle: &Bundle) -> Result<Engine, Vec<BundleFinding>> {
         .ok();
     let found = parse_policies(bundle, &mut findings);
     if let Some(schema) = &schema {
-        findings.extend(validate_policies(&found, bundle, schema));
+        let (rules, others): (Vec<_>, Vec<_>) = found.iter().partition(|it| it.is_ordered());
+        findings.extend(validate_policies(&others, bundle, schema));
+        // Rules read parts of the context that a bundle's own schema may lack.
+        if !rules.is_empty()
+            && let Ok(built_in) = load_schema(&defaults::declarable_part(bundle, is_identifier))
+        {
+            findings.extend(validate_policies(&rules, bundle, &built_in));
+        }
     }
     let all = dependencies::all_facts(bundle);
     let reads: Vec<_> = found
@@ -88,8 +102,22 @@ fn build_engine(bundle: &Bundle) -> Result<Engine, Vec<BundleFinding>> {
         Some(schema) if findings.is_empty() => schema,
         Some(_) | None => return Err(sort_findings(findings)),
     };
+    let rules = found
+        .iter()
+        .filter(|it| it.is_ordered())
+        .map(|it| it.policy.clone())
+        .collect();
     let found = found.into_iter().zip(reads).collect();
-    assemble(bundle, found, &schema).map_err(|error| vec![error.finding_at("/schema")])
+    let mut engine =
+        assemble(bundle, found, &schema).map_err(|error| vec![error.finding_at("/schema")])?;
+    engine.ordered = ordered::loading::load(rules, &mut engine.policies)
+        .map_err(|error| vec![error.finding_at("/policies")])?;
+    engine.listed_values = ListedValues::of(&engine.ordered);
+    engine
+        .listed_values
+        .check(&engine.limits)
+        .map_err(|error| vec![error.finding_at("/limits")])?;
+    Ok(engine)
 }
 
 fn sort_findings(mut findings: Vec<BundleFinding>) -> Vec<BundleFinding> {
@@ -100,7 +128,11 @@ fn sort_findings(mut findings: Vec<BundleFinding>) -> Vec<BundleFinding> {
 
 fn check_size(bundle: &Bundle) -> Option<BundleFinding> {
     let bytes = bundle.policies.values().map(String::len).sum();
-    let max = POLICY_BYTES_MAX;
+    let max = if ordered::is_used_by(bundle) {
+        ordered::BYTES_MAX
+    } else {
+        POLICY_BYTES_MAX
+    };
     (bytes > max).then(|| BundleError::TooLarge { bytes, max }.finding_at("/policies"))
 }
 
@@ -234,7 +266,7 @@ fn parse_policies<'b>(
             let at = String::new();
             findings.push(BundleError::Template { at, policy }.finding_at(&*path));
         }
-        let mut searched = 0;
+        let mut searched = Searched::default();
         for policy in in_source_order(&set) {
             let at = policy_location(policy, text, &mut searched);
             let id = match parse_id(policy, &at, file, &ids) {
@@ -258,9 +290,9 @@ fn parse_policies<'b>(
             });
         }
     }
-    if all.len() > POLICIES_MAX {
+    let max = POLICIES_MAX + ordered::count(bundle).min(ordered::POLICIES_MAX);
+    if all.len() > max {
         let count = all.len();
-        let max = POLICIES_MAX;
         findings.push(BundleError::TooManyPolicies { count, max }.finding_at("/policies"));
     }
     all
@@ -309,7 +341,7 @@ fn parse_id(
 }
 
 fn validate_policies(
-    found: &[LocatedPolicy],
+    found: &[&LocatedPolicy],
     bundle: &Bundle,
     schema: &Schema,
 ) -> Vec<BundleFinding> {
@@ -323,7 +355,7 @@ fn validate_policies(
     };
     let by_id: BTreeMap<&str, &LocatedPolicy> = found
         .iter()
-        .map(|found| (found.id.as_str(), found))
+        .map(|found| (found.id.as_str(), *found))
         .collect();
     let located = |id: &PolicyId, fault: &dyn Diagnostic| {
         let id: &str = id.as_ref();
@@ -373,16 +405,27 @@ fn diagnostic_location(diagnostic: &dyn Diagnostic, text: &str) -> String {
         .unwrap_or_default()
 }
 
-/// Returns the line prefix of a policy. `searched` is the offset where the previous policy ends.
-fn policy_location(policy: &Policy, text: &str, searched: &mut usize) -> String {
+/// The text up to the end of the previous policy.
+#[derive(Default)]
+struct Searched {
+    bytes: usize,
+    lines: usize,
+}
+
+/// Returns the line prefix of a policy.
+fn policy_location(policy: &Policy, text: &str, searched: &mut Searched) -> String {
     let Some(policy) = policy.to_cedar() else {
         return String::new();
     };
-    match text.get(*searched..).and_then(|rest| rest.find(&policy)) {
-        Some(offset) => {
-            let at = line_prefix(text, *searched + offset);
-            *searched += offset + policy.len();
-            at
+    match text
+        .get(searched.bytes..)
+        .and_then(|rest| rest.split_once(&policy))
+    {
+        Some((before, _)) => {
+            let line = searched.lines + before.matches('\n').count();
+            searched.lines = line + policy.matches('\n').count();
+            searched.bytes += before.len() + policy.len();
+            format!("line {}: ", line + 1)
         }
         None => String::new(),
     }
@@ -416,7 +459,10 @@ fn assemble(
         .action_entities()
         .map_err(|error| incompatible_schema(&error))?;
     let slices = |cedar_action| {
-        let policies = found.iter().map(|(found, _)| &found.policy);
+        let policies = found
+            .iter()
+            .filter(|it| !it.0.is_ordered())
+            .map(|(found, _)| &found.policy);
         Slices::new(policies, cedar_action, &vocabulary, &actions)
             .map_err(|error| incompatible_schema(&error))
     };
@@ -424,7 +470,7 @@ fn assemble(
     let assisted = slices(CedarAction::RunAssisted)?;
     let reclassifying = found
         .iter()
-        .filter(|(found, _)| found.annotations.reclassifies());
+        .filter(|(found, _)| found.annotations.reclassifies() && !found.is_ordered());
     let reclassifying = reclassifying.map(|(found, _)| &found.policy);
     let reclassifying = Slices::new(
         reclassifying,
@@ -434,6 +480,13 @@ fn assemble(
     )
     .map_err(|error| incompatible_schema(&error))?;
     Ok(Engine {
+        ordered: OrderedRules::default(),
+        listed_values: ListedValues::default(),
+        pending: None,
+        uses_caller: bundle
+            .policies
+            .values()
+            .any(|it| it.contains("context.caller")),
         vocabulary: vocabulary.with_actions(actions),
         thresholds: bundle.thresholds.clone(),
         inputs: bundle.inputs.clone(),

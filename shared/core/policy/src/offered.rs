@@ -20,6 +20,7 @@ use contracts::{
     ids::{ActionName, Pin, WorkspaceId},
     operations::intent::MCP_CHANNEL,
     plan::RiskTier,
+    rule::Decision,
 };
 use domain::catalogue::Catalogue;
 use serde_json::json;
@@ -37,6 +38,9 @@ use crate::{
 
 /// The number of pairs of a caller and a skill whose results are cached.
 const CACHED_MAX: usize = 1024;
+
+/// An action is offered if more rules than this could decide its calls.
+const OPEN_RULES_MAX: usize = 64;
 
 /// Evaluates the current versions of skills for one caller.
 pub struct Offer<'a> {
@@ -61,7 +65,17 @@ impl Offer<'_> {
             return Arc::clone(denied);
         }
         let actions = skill.metadata.actions.keys();
-        let denied = actions.filter(|it| self.may_allow(&skill.pin, it) == Some(false));
+        let pending = self
+            .engine
+            .pending
+            .as_deref()
+            .map(|engine| Offer { engine, ..*self });
+        let denied = actions.filter(|it| {
+            pending
+                .iter()
+                .chain([self])
+                .any(|offer| offer.may_allow(&skill.pin, it) == Some(false))
+        });
         let denied: DeniedActions = Arc::new(denied.cloned().collect());
         let mut entries = cache.entries();
         if entries.len() >= CACHED_MAX {
@@ -79,6 +93,7 @@ impl Offer<'_> {
             grants,
             task,
             client,
+            via,
             ..
         } = self.caller;
         let key = json!([
@@ -87,6 +102,7 @@ impl Offer<'_> {
             kind,
             id,
             grants,
+            via,
             task.is_some(),
             client.is_some()
         ]);
@@ -130,7 +146,7 @@ impl Offer<'_> {
             .vocabulary
             .prepare_entities(principal, step, None)
             .ok()?;
-        let context = self.known_context()?;
+        let context = self.known_context(principal)?;
         let decide = |probe: &Probe| {
             // The end user of an opened task is part of that task's state.
             if probe.reads_end_user && self.caller.task.is_some() {
@@ -167,18 +183,48 @@ impl Offer<'_> {
                 permits.push(matches);
             }
         }
-        Some(Formula::all([
-            Formula::any(permits),
-            Formula::any(forbids).negated(),
-        ]))
+        let mut open = Vec::new();
+        for rule in engine.ordered.for_action(&step.uses.key, &step.action) {
+            let matches = engine
+                .policies
+                .get(&rule.id)?
+                .condition
+                .get(&rule.policy)?
+                .reduce(&decide);
+            let is_certain = matches!(matches, Formula::Known(true));
+            if !matches!(matches, Formula::Known(false)) {
+                open.push((rule.decision, matches));
+            }
+            if open.len() > OPEN_RULES_MAX {
+                return None;
+            }
+            if is_certain {
+                break;
+            }
+        }
+        let permitted =
+            open.into_iter()
+                .rfold(
+                    Formula::any(permits),
+                    |later, (decision, matches)| match decision {
+                        Decision::Allow | Decision::Ask => Formula::any([matches, later]),
+                        Decision::Deny => Formula::all([matches.negated(), later]),
+                    },
+                );
+        Some(Formula::all([permitted, Formula::any(forbids).negated()]))
     }
 
     /// Returns the part of the context that all of the caller's calls share. Every MCP call belongs to a task.
-    fn known_context(&self) -> Option<Context> {
+    fn known_context(&self, principal: &Principal<'_>) -> Option<Context> {
         let is_signed_in = self.caller.client.is_some();
         let end_user = is_signed_in.then(|| pair("endUser", string_value(self.caller.id.as_str())));
         let task = pair("task", record(end_user).ok()?);
-        Context::from_pairs([pair("channel", string_value(MCP_CHANNEL)), task]).ok()
+        Context::from_pairs([
+            pair("channel", string_value(MCP_CHANNEL)),
+            task,
+            pair("caller", principal.caller(None).ok()?),
+        ])
+        .ok()
     }
 }
 

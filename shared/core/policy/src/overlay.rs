@@ -2,19 +2,19 @@
 //!
 //! * `check`: validates them
 //! * `extract`: finds the values of an input in a step's inputs
-//! * `number`, `path`, `url`, `email`, `command`: the normalized form of each type
+//! * `number`, `url`, `email`, `command`: the normalized form of each type
 //! * `context`: the Cedar types and values
 //! * `literals`: finds comparisons that can never match
-//! * `rulings`: evaluates a step once for each value
+//! * `rulings`: evaluates a step once for each value; `combinations`: those values
 
 pub(crate) mod check;
+mod combinations;
 mod command;
 pub(crate) mod context;
 mod email;
 mod extract;
 mod literals;
 pub mod number;
-pub mod path;
 pub(crate) mod rulings;
 mod url;
 
@@ -28,6 +28,7 @@ use contracts::{
     plan::Plan,
     visible::{InputReading, NormalizedValue, ValueType, VisibleInput},
 };
+use paths::folders::Folders;
 use serde_json::Value;
 
 use crate::{facts::pending_inputs, flow, resource::resource_id};
@@ -37,6 +38,9 @@ use crate::{facts::pending_inputs, flow, resource::resource_id};
 pub struct Overlay {
     pub(crate) labels: BTreeMap<String, BTreeSet<String>>,
     visible: BTreeMap<String, VisibleInput>,
+    pub(crate) folders: Folders,
+    /// Whether inputs that read the same list see the same item.
+    is_aligned: bool,
 }
 
 impl Overlay {
@@ -44,7 +48,15 @@ impl Overlay {
     pub fn of(bundle: &Bundle) -> Option<Self> {
         check::findings(bundle).is_empty().then(|| Self {
             labels: bundle.labels.clone(),
-            visible: bundle.visible.clone(),
+            visible: bundle
+                .all_visible()
+                .map(|(name, it)| (name.clone(), it.clone()))
+                .collect(),
+            folders: Folders::new(
+                bundle.visible.values().flat_map(VisibleInput::folders),
+                bundle.places.clone(),
+            ),
+            is_aligned: crate::ordered::is_used_by(bundle),
         })
     }
 
@@ -59,6 +71,11 @@ impl Overlay {
 
     pub(crate) fn input(&self, name: &str) -> Option<&VisibleInput> {
         self.visible.get(name)
+    }
+
+    /// Returns `None` unless policies see this input as the folders that contain it.
+    pub(crate) fn folders_for(&self, name: &str) -> Option<&Folders> {
+        self.input(name)?.has_folders().then_some(&self.folders)
     }
 
     pub(crate) fn names(&self) -> impl Iterator<Item = &String> {
@@ -138,12 +155,13 @@ impl Overlay {
     ) -> BTreeMap<String, InputReading> {
         let readings = self.visible.iter().filter_map(|(name, input)| {
             let pointers = entries_for(&input.from, &step.uses.key, &step.action);
+            let others = entries_for(&input.others, &step.uses.key, &step.action);
             Some((
                 name.clone(),
-                extract::read(input, &pointers, inputs, pending)?,
+                extract::read_with_others(input, (&pointers, &others), inputs, pending)?,
             ))
         });
-        extract::limit_combinations(readings.collect())
+        extract::limit_combinations(readings.collect(), self.is_aligned)
     }
 
     /// Returns the value of a visible input, if the step has exactly one and nothing unreadable.
@@ -163,11 +181,7 @@ impl Overlay {
 /// Returns the strings, or else the integers, at a pointer into a step's inputs.
 pub(crate) fn read_scalars(pointer: &String, inputs: &Value) -> InputReading {
     let read = |kind| {
-        let input = VisibleInput {
-            kind,
-            from: BTreeMap::new(),
-            base: None,
-        };
+        let input = VisibleInput::new(kind);
         extract::read(&input, &BTreeSet::from([pointer]), inputs, &[]).unwrap_or_default()
     };
     let strings = read(ValueType::String);

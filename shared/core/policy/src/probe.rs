@@ -82,7 +82,7 @@ fn sample_bundle_facts<'a>(
         visible: BTreeMap::new(),
         time: optional.time.then_some(time),
         limits: BTreeMap::new(),
-        task: None,
+        ..BundleFacts::default()
     };
     if full {
         facts.inputs.extend(bundle.inputs.iter().map(input));
@@ -117,12 +117,16 @@ fn probe_with(
         minor: 1,
         currency: "EUR".to_owned(),
     };
+    let overlay = overlay::Overlay::of(bundle);
     for kind in [ActorType::User, ActorType::Service, ActorType::Agent] {
         for full in [false, true] {
             let (facts, step) =
                 sample(kind, full, &pin).map_err(|error| incompatible_schema(&error))?;
             let sum = (full && optional.plan_amount).then_some(&sample_amount);
-            let bundle_facts = sample_bundle_facts(bundle, optional, full);
+            let bundle_facts = BundleFacts {
+                overlay: overlay.as_ref(),
+                ..sample_bundle_facts(bundle, optional, full)
+            };
             let thresholds = &bundle.thresholds;
             let prepared = vocabulary
                 .prepare(

@@ -2,7 +2,7 @@
 //! deciding reason is listed first.
 
 use contracts::{
-    facts::{Amount, Misfit, Sighting, StepFacts, TextSignal, Unread},
+    facts::{Amount, Misfit, Sighting, StepFacts, TextSignal, Unread, VerdictCause},
     plan::{RiskTier, Verdict},
     wording::format_money,
 };
@@ -16,7 +16,7 @@ use crate::{
 const LARGE_AMOUNT: &str = "the amount exceeds `large_amount_minor` or is unknown";
 
 /// Replaces the reason of the limit for large payments if a call has no amount.
-pub const UNKNOWN_AMOUNT: &str = "the amount is unknown";
+const UNKNOWN_AMOUNT: &str = "the amount is unknown";
 
 /// The kinds of reasons, starting with the one that explains a verdict best.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -29,6 +29,12 @@ pub enum Rank {
     HighRiskPolicy,
     /// A value whose origin the task does not know, or sensitive data that it has read.
     TaskDetail,
+    /// The amount, limit or other target that kept an `allow` from matching.
+    NearMiss,
+    /// The deciding rule.
+    Rule,
+    /// The condition on an argument that kept an `allow` from matching.
+    Mismatch,
     Forbid,
     Permit,
     /// A rule that no policy can override, or the denial by default.
@@ -54,7 +60,7 @@ pub fn in_order(mut ranked: Vec<(Rank, String)>) -> Vec<String> {
 pub(crate) fn of_policies(
     engine: &Engine,
     step: &StepFacts,
-    ruling: &Ruling,
+    (ruling, causes): (&Ruling, &[VerdictCause]),
     verdict: Verdict,
 ) -> Vec<(Rank, String)> {
     let explains_verdict = |id: &&String| match verdict {
@@ -69,8 +75,17 @@ pub(crate) fn of_policies(
             cedar_policy::Effect::Forbid => (Rank::Forbid, "forbids"),
         };
         let risk = policy.annotations.risk;
-        let rank = if verdict != Verdict::Blocked {
-            risk.filter(|it| *it >= RiskTier::High)
+        let labels = &policy.annotations.labels;
+        // The cause of an exceeded budget or limit describes it.
+        let is_limit = labels.budget.is_some() || policy.is_over_limit();
+        if is_limit && causes.iter().any(|it| it.expected.is_some()) {
+            return None;
+        }
+        let is_general = !causes.is_empty() && policy.is_general();
+        let rank = if verdict != Verdict::Blocked && labels.rule.is_some() {
+            Rank::Rule
+        } else if verdict != Verdict::Blocked {
+            risk.filter(|it| *it >= RiskTier::High && !is_general)
                 .map_or(rank, |_| Rank::HighRiskPolicy)
         } else if ruling.denied_by.contains(id) || risk == Some(RiskTier::Blocked) {
             Rank::Denial
@@ -87,6 +102,11 @@ pub(crate) fn of_policies(
     deciding
         .filter(explains_verdict)
         .filter_map(describe)
+        .chain(
+            causes
+                .iter()
+                .filter_map(|it| crate::ordered::wording::reason(it, verdict)),
+        )
         .collect()
 }
 

@@ -10,9 +10,10 @@ use contracts::{
 
 use crate::{
     cedar_values::RequestBuildError,
-    engine::{Engine, Ruling},
+    engine::{AuthorizationResult, Engine, Ruling},
     flow,
     limits::context::BundleFacts,
+    ordered::selection::Selection,
     request::{CedarAction, InputContext, Principal},
     resource::resource_id,
 };
@@ -26,9 +27,15 @@ impl Engine {
         (step, bundle_facts): (&StepFacts, &BundleFacts<'_>),
         provisional: bool,
     ) -> Result<Ruling, RequestBuildError> {
-        let matching = self.reclassifying_permits(subject.clone(), moved, step, bundle_facts)?;
+        let (selection, matching) = self.select(subject.clone(), moved, step, bundle_facts)?;
         if matching.is_empty() {
-            return self.evaluate_policies(subject, moved, (step, bundle_facts), provisional);
+            return self.evaluate_policies(
+                subject,
+                moved,
+                (step, bundle_facts),
+                &selection,
+                provisional,
+            );
         }
         let action = resource_id(&step.uses.key, &step.action);
         let mut seen = step.clone();
@@ -51,34 +58,52 @@ impl Engine {
             visible: bundle_facts.visible.clone(),
             ..self.bundle_facts(&seen)
         };
-        let ruling = self.evaluate_policies(subject, moved, (&seen, &seen_facts), provisional)?;
+        let ruling = self.evaluate_policies(
+            subject,
+            moved,
+            (&seen, &seen_facts),
+            &selection,
+            provisional,
+        )?;
         Ok(Ruling {
             lowered_by,
             ..ruling
         })
     }
 
-    fn reclassifying_permits(
+    /// Returns the deciding rule, and the matching permits that reclassify the call.
+    fn select(
         &self,
         subject: (&Facts, Principal<'_>),
         moved: Option<&Amount>,
         step: &StepFacts,
         bundle_facts: &BundleFacts<'_>,
-    ) -> Result<BTreeSet<String>, RequestBuildError> {
+    ) -> Result<(Selection<'_>, BTreeSet<String>), RequestBuildError> {
         let permits = &self
             .reclassifying
             .for_action(&step.uses.key, &step.action)
             .permits;
-        if permits.is_empty() {
-            return Ok(BTreeSet::new());
+        let mut rules = self.ordered.for_action(&step.uses.key, &step.action);
+        if let Some(only) = bundle_facts.only_rule {
+            rules.retain(|it| it.id == only);
+        }
+        if permits.is_empty() && rules.is_empty() {
+            return Ok((Selection::default(), BTreeSet::new()));
         }
         let vocabulary = &self.vocabulary;
         let prepared =
             vocabulary.prepare(subject, moved, step, bundle_facts, &self.thresholds, None)?;
         let context = vocabulary.context(&prepared, &InputContext::of(step))?;
-        Ok(self
-            .authorize(&prepared, CedarAction::RunAutonomous, context, permits)?
-            .deciding)
+        let request = vocabulary.request(&prepared, CedarAction::RunAutonomous, context, None)?;
+        let selection = Selection::of(&rules, &request, prepared.entities(), step);
+        let mut matching = AuthorizationResult::of(&request, permits, prepared.entities()).deciding;
+        let reclassifies = |id: &&String| {
+            self.policies
+                .get(*id)
+                .is_some_and(|it| it.annotations.reclassifies())
+        };
+        matching.extend(selection.allow().filter(reclassifies).cloned());
+        Ok((selection, matching))
     }
 }
 

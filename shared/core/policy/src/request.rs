@@ -76,6 +76,14 @@ impl<'a> Principal<'a> {
         })
     }
 
+    /// Returns `context.caller`.
+    pub fn caller(
+        &self,
+        task: Option<&contracts::task::TaskFacts>,
+    ) -> Result<Value, RequestBuildError> {
+        crate::caller::cedar_value(self.actor, &self.grants, task)
+    }
+
     /// Returns the requester, without the grants that it has lost.
     pub fn requester(facts: &'a Facts, step: &StepFacts) -> Self {
         Self {
@@ -184,6 +192,9 @@ impl Vocabulary {
         }
         if let Some(Amount { minor, currency }) = plan_amount {
             settled.push(pair("planAmount", amount(*minor, currency)?));
+        }
+        if bundle_facts.has_caller {
+            settled.push(pair("caller", principal.caller(step.any_task())?));
         }
         settled.extend(bundle_facts.attributes()?);
         Ok(PreparedRequest {

@@ -20,14 +20,17 @@ use contracts::{
     task::FieldKinds,
 };
 
-use self::literals::Literals;
 pub use self::samples::Sample;
+use self::{
+    literals::Literals,
+    samples::{Coverage, Source},
+};
 use crate::{
     engine::Engine, evaluation, reclassification::is_declared_high, resource::resource_id,
 };
 
-/// The maximum number of samples for one tool.
-const SAMPLES_MAX: usize = 1024;
+/// The maximum number of rules for one tool whose conditions are combined with each other.
+const COMBINED_RULES_MAX: usize = 32;
 
 /// What policy knows about an action.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -100,6 +103,17 @@ pub struct Previews {
     pub all: Vec<Preview>,
     /// False if the tool has more kinds of calls than were evaluated.
     pub is_complete: bool,
+    /// Whether the calls of each rule were evaluated, even if their combinations were not.
+    pub has_each_rule: bool,
+}
+
+/// Why a permit lets no call run automatically.
+#[derive(Debug, thiserror::Error)]
+pub enum Obstacle {
+    #[error("`{tool}` is high risk, so it never runs automatically")]
+    HighRisk { tool: String },
+    #[error("policy `{policy}` overrides it for every call to `{tool}`")]
+    Forbidden { tool: String, policy: String },
 }
 
 /// A bundle, and the values that its policies mention.
@@ -124,17 +138,83 @@ impl<'a> Survey<'a> {
     }
 
     pub fn previews(&self, tool: &Tool) -> Previews {
-        let (samples, is_complete) = samples::of(&[self], tool, SAMPLES_MAX);
-        let all = samples.into_iter().filter_map(|it| self.preview(tool, it));
-        Previews {
-            all: all.collect(),
-            is_complete,
+        let policies = self.policies(tool);
+        let rules = self.engine.ordered.for_action(&tool.skill, &tool.action);
+        let is_short = rules.len() <= COMBINED_RULES_MAX;
+        if is_short && let (samples, true) = samples::of(&policies, tool, Coverage::AllCalls) {
+            let all = samples.into_iter().filter_map(|it| self.preview(tool, it));
+            return Previews {
+                all: all.collect(),
+                is_complete: true,
+                has_each_rule: true,
+            };
         }
+        let (ordered, general): (Vec<_>, Vec<_>) =
+            policies.into_iter().partition(|it| it.is_ordered);
+        let (samples, mut has_each_rule) = samples::of(&general, tool, Coverage::AllCalls);
+        let mut all: Vec<_> = samples
+            .into_iter()
+            .filter_map(|it| self.preview(tool, it))
+            .collect();
+        for rule in ordered {
+            let (samples, is_complete) = samples::of(
+                &[&general[..], &[rule]].concat(),
+                tool,
+                Coverage::MatchingCalls,
+            );
+            has_each_rule &= is_complete;
+            // Evaluating a long list for each of its rules would take quadratic time.
+            let only_rule = (!is_short).then_some(rule.id);
+            let previews = samples
+                .into_iter()
+                .filter_map(|it| self.evaluate(tool, it, only_rule));
+            all.extend(previews.filter(|it| is_short || it.matches(rule.id)));
+        }
+        Previews {
+            all,
+            is_complete: false,
+            has_each_rule,
+        }
+    }
+
+    fn policies(&self, tool: &Tool) -> Vec<Source<'_>> {
+        let engine = self.engine;
+        let source = |id| {
+            Some(Source {
+                id,
+                engine,
+                literals: self.literals.get(id)?,
+                is_ordered: engine.policies.get(id)?.annotations.labels.rule.is_some(),
+            })
+        };
+        engine
+            .applicable_policies(&tool.skill, &tool.action)
+            .into_iter()
+            .filter_map(source)
+            .collect()
     }
 
     /// Returns the kinds of calls that this bundle treats more loosely than `earlier`.
     pub fn looser_than(&self, earlier: &Survey<'_>, tool: &Tool) -> Previews {
-        let (samples, is_complete) = samples::of(&[self, earlier], tool, SAMPLES_MAX);
+        if self
+            .engine
+            .has_no_looser_rules(earlier.engine, (&tool.skill, &tool.action))
+        {
+            return Previews {
+                all: Vec::new(),
+                is_complete: true,
+                has_each_rule: true,
+            };
+        }
+        let sides = [self.policies(tool), earlier.policies(tool)];
+        let is_short = sides
+            .iter()
+            .all(|side| side.iter().filter(|it| it.is_ordered).count() <= COMBINED_RULES_MAX);
+        let (samples, is_complete) = if is_short {
+            samples::of(&sides.concat(), tool, Coverage::OtherTargets)
+        } else {
+            (Vec::new(), false)
+        };
         let compare = |sample: Sample| {
             let was = earlier.preview(tool, sample.clone())?;
             self.preview(tool, sample)
@@ -150,16 +230,21 @@ impl<'a> Survey<'a> {
         });
         Previews {
             all: looser.collect(),
+            has_each_rule: is_complete,
             is_complete,
         }
     }
 
     /// Returns `None` if the bundle's schema cannot express the call.
     pub fn preview(&self, tool: &Tool, sample: Sample) -> Option<Preview> {
+        self.evaluate(tool, sample, None)
+    }
+
+    fn evaluate(&self, tool: &Tool, sample: Sample, only_rule: Option<&str>) -> Option<Preview> {
         let engine = self.engine;
         let (facts, step) = sample.facts(engine, tool)?;
         let ruling = engine
-            .evaluate_values(&facts, step.amount.as_ref(), &step, false)
+            .evaluate_values(&facts, step.amount.as_ref(), &step, false, only_rule)
             .ok()?;
         let verdict = evaluation::verdict_from_ruling(engine, &facts, &step, false, &ruling);
         let unapprovable =
@@ -182,7 +267,7 @@ impl<'a> Survey<'a> {
         &self,
         permit: &str,
         previews: impl IntoIterator<Item = (&'p Tool, &'p Preview)>,
-    ) -> Option<String> {
+    ) -> Option<Obstacle> {
         let mut first = None;
         for (tool, preview) in previews {
             if preview.allowed_by.contains(permit) {
@@ -193,16 +278,14 @@ impl<'a> Survey<'a> {
         first
     }
 
-    fn certain_obstacle(&self, tool: &Tool, preview: &Preview) -> Option<String> {
+    fn certain_obstacle(&self, tool: &Tool, preview: &Preview) -> Option<Obstacle> {
         let verdict = &preview.verdict;
         if verdict.verdict == Verdict::Autonomous {
             return None;
         }
         let name = tool.name();
         if tool.is_declared_high() && verdict.lowered_by.is_empty() {
-            return Some(format!(
-                "`{name}` is high risk, so it never runs automatically"
-            ));
+            return Some(Obstacle::HighRisk { tool: name });
         }
         let forbid = verdict.policy_ids.iter().find(|id| {
             let is_forbid = self
@@ -216,8 +299,9 @@ impl<'a> Survey<'a> {
                     .get(id.as_str())
                     .is_some_and(|it| it.is_unconditional)
         })?;
-        Some(format!(
-            "policy `{forbid}` overrides it for every call to `{name}`"
-        ))
+        Some(Obstacle::Forbidden {
+            tool: name,
+            policy: forbid.clone(),
+        })
     }
 }

@@ -2,6 +2,8 @@
 
 use std::fmt::Write as _;
 
+use policy::ordered::labels::ConditionLabel;
+
 pub const ANY_ACTION: &str = "action in Action::\"run\"";
 pub const AUTOMATICALLY: &str = "action == Action::\"runAutonomous\"";
 pub const WITH_APPROVAL: &str = "action == Action::\"runAssisted\"";
@@ -40,6 +42,8 @@ pub fn any(tests: impl IntoIterator<Item = String>) -> String {
 pub struct Policy {
     pub id: String,
     pub annotations: Vec<(&'static str, String)>,
+    /// What the clauses in `when` test, by their number.
+    pub labels: Vec<(usize, ConditionLabel)>,
     pub is_permit: bool,
     pub action: &'static str,
     pub resource: String,
@@ -54,6 +58,9 @@ impl Policy {
         let mut text = format!("@id({})\n", literal(&self.id));
         for (name, value) in self.annotations.iter().filter(|it| !it.1.is_empty()) {
             let _ = writeln!(text, "@{name}({})", literal(value));
+        }
+        for (number, label) in &self.labels {
+            let _ = writeln!(text, "@when{number}({})", literal(&label.to_string()));
         }
         let effect = if self.is_permit { "permit" } else { "forbid" };
         let _ = write!(

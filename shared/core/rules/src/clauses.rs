@@ -3,63 +3,90 @@
 use std::collections::BTreeSet;
 
 use contracts::{
-    facts::{Eligible, facts_digest},
-    ids::Fingerprint,
-    limit::Limit,
-    operations::several::Several,
-    pointer,
-    rule::{Access, Condition, Decision, Rule},
+    facts::Eligible,
+    rule::{Access, Decision, Rule},
     truncate,
-    visible::ValueType,
     wording::NO_CURRENCY,
 };
+use policy::ordered::labels::{ConditionKind, ConditionLabel};
 
 use crate::{
-    arguments::{Argument, Site, Test, field_names, identifier},
-    cedar::{any, literal, set},
     compile::{Compiler, Location, rule_problem},
-    problem::{Problem, alternatives},
-    quantity::{AmountTest, Quota},
+    problem::Problem,
+    quantity::{AmountTest, MOVES_MONEY, Quota},
     scope::{Action, Scope, Skill},
 };
+
+/// Verdicts repeat what a condition expects.
+const EXPECTED_CHARS_MAX: usize = 200;
 
 /// One rule, applied to one of its scopes.
 #[derive(Debug, Clone)]
 pub struct Clause<'a> {
-    /// The ID of its main policy.
+    /// The ID of its policy.
     pub id: String,
     pub index: usize,
     pub rule: &'a Rule,
     pub decision: Decision,
     pub scope: Scope,
-    /// The conditions, apart from the limit.
-    pub tests: Vec<String>,
-    pub within_limit: Option<String>,
+    /// In the order of [`ConditionKind`].
+    pub tests: Vec<Test>,
     /// The inputs that the conditions confine.
     pub confined: Vec<String>,
+    /// The other arguments that the conditions cover, because they are targets of the same kind.
+    pub covered: BTreeSet<String>,
     pub approvers: BTreeSet<Eligible>,
 }
 
-impl Clause<'_> {
-    /// Returns whether this clause matches every call in a scope.
-    pub fn decides(&self, scope: &Scope) -> bool {
-        self.tests.is_empty() && self.within_limit.is_none() && self.scope.covers(scope)
+/// One condition of a clause.
+#[derive(Debug, Clone)]
+pub struct Test {
+    pub cedar: String,
+    /// Absent if it only selects tools.
+    pub label: Option<ConditionLabel>,
+}
+
+impl Test {
+    pub fn new(cedar: String, kind: ConditionKind, name: &str, expected: &str) -> Self {
+        let expected =
+            truncate::with_ellipsis(&expected.replace(char::is_control, " "), EXPECTED_CHARS_MAX);
+        let label = ConditionLabel {
+            kind,
+            name: name.replace(char::is_control, " "),
+            currency: String::new(),
+            expected,
+        };
+        Self {
+            cedar,
+            label: Some(label),
+        }
     }
 
-    /// Returns the test that this clause matches a call, which is known to be in `scope`.
-    pub fn test_within(&self, scope: &Scope) -> String {
-        let own = (!self.scope.covers(scope)).then(|| self.scope.test());
-        let all: Vec<_> = own
-            .iter()
-            .chain(&self.tests)
-            .chain(&self.within_limit)
-            .cloned()
-            .collect();
-        all.join(" && ")
+    pub fn of_tools(cedar: impl Into<String>) -> Self {
+        Self {
+            cedar: cedar.into(),
+            label: None,
+        }
+    }
+
+    pub fn in_currency(mut self, currency: Option<&str>) -> Self {
+        if let Some((label, currency)) = self.label.as_mut().zip(currency) {
+            currency.clone_into(&mut label.currency);
+        }
+        self
+    }
+}
+
+/// Returns the ID of a policy, given the index of its rule and of its clause.
+pub fn policy_id(rule: usize, clause: usize) -> String {
+    match clause {
+        0 => format!("rule-{}", rule + 1),
+        _ => format!("rule-{}.{}", rule + 1, clause + 1),
     }
 }
 
 impl Compiler<'_> {
+    /// `earlier` has the clauses so far that have no conditions.
     pub(crate) fn clauses<'r>(
         &mut self,
         index: usize,
@@ -77,33 +104,37 @@ impl Compiler<'_> {
                 .flat_map(|it| it.by_skill(self.context.skills))
                 .collect();
         }
-        let shared = self.caller_tests(index, rule, &scopes)?;
+        let mut shared = Vec::from_iter(rule.only.map(|it| match it {
+            Access::Reads => Test::of_tools(r#"resource.effect == Effect::"read""#),
+            Access::Writes => Test::of_tools(r#"resource.effect != Effect::"read""#),
+        }));
+        let amount = self
+            .amount_test(rule, &scopes)
+            .map_err(|it| rule_problem(index, "amount", it))?;
+        shared.extend(amount.as_ref().map(|_| Test::of_tools(MOVES_MONEY)));
+        shared.extend(self.caller_tests(index, rule)?);
         self.warn_of_missing_currencies(index, rule, &scopes);
         let approvers = self.approvers(index, rule)?;
         let mut clauses = Vec::new();
         let mut shadowing = None;
         for scope in &scopes {
-            if let Some(clause) = earlier.iter().find(|it| it.decides(scope)) {
+            if let Some(clause) = earlier.iter().find(|it| it.scope.covers(scope)) {
                 shadowing = Some(clause.index + 1);
                 continue;
             }
-            let suffix = if clauses.is_empty() {
-                String::new()
-            } else {
-                format!(".{}", clauses.len() + 1)
-            };
             let mut clause = Clause {
-                id: format!("rule-{}{suffix}", index + 1),
+                id: policy_id(index, clauses.len()),
                 index,
                 rule,
                 decision,
                 scope: scope.clone(),
                 tests: shared.clone(),
-                within_limit: None,
                 confined: Vec::new(),
+                covered: BTreeSet::new(),
                 approvers: approvers.clone(),
             };
             if self.add_argument_tests(&mut clause)? {
+                clause.tests.extend(amount.clone());
                 clauses.push(clause);
             }
         }
@@ -119,41 +150,16 @@ impl Compiler<'_> {
         Ok(clauses)
     }
 
-    /// Returns the conditions that are the same for all scopes.
-    fn caller_tests(
-        &self,
-        index: usize,
-        rule: &Rule,
-        scopes: &[Scope],
-    ) -> Result<Vec<String>, Problem> {
-        let mut tests = Vec::new();
-        tests.extend(rule.only.map(|it| match it {
-            Access::Reads => r#"resource.effect == Effect::"read""#.to_owned(),
-            Access::Writes => r#"resource.effect != Effect::"read""#.to_owned(),
-        }));
-        if let Some(agents) = &rule.agent {
-            let mut is_one = Vec::new();
-            for id in agents.iter() {
-                let kind = self
-                    .context
-                    .people
-                    .kind(id)
-                    .map_err(|it| rule_problem(index, "agent", it))?;
-                is_one.push(format!("principal == {kind:?}::{}", literal(id.as_str())));
-            }
-            tests.push(any(is_one));
-        }
-        if let Some(users) = &rule.user {
-            let users = set(users.iter());
-            tests.push(format!("context has task && context.task has endUser && {users}.contains(context.task.endUser)"));
-        }
-        if let Some(amount) = &rule.amount {
-            let test = self
-                .require_money(scopes)
-                .and_then(|()| AmountTest::parse(&amount.to_string()));
-            tests.push(test.map_err(|it| rule_problem(index, "amount", it))?.test());
-        }
-        Ok(tests)
+    fn amount_test(&self, rule: &Rule, scopes: &[Scope]) -> Result<Option<Test>, String> {
+        let Some(written) = rule.amount.as_ref().map(ToString::to_string) else {
+            return Ok(None);
+        };
+        self.require_money(scopes)?;
+        let amount = AmountTest::parse(&written)?;
+        Ok(Some(
+            Test::new(amount.test(), ConditionKind::Amount, "", &written)
+                .in_currency(Some(amount.currency())),
+        ))
     }
 
     pub(crate) fn require_money(&self, scopes: &[Scope]) -> Result<(), String> {
@@ -224,9 +230,25 @@ impl Compiler<'_> {
         let voters = self.context.people.voters(&all);
         let quorum = rule.quorum.unwrap_or(1);
         // The users of an identity provider are not listed anywhere, and any of them may hold a grant.
-        let is_open = self.context.location == Location::Remote
-            && all.iter().any(|it| matches!(it, Eligible::Grant(_)));
+        let people = self.context.people;
+        let is_open = people.has_group(&all)
+            || (self.context.location == Location::Remote
+                && all.iter().any(|it| matches!(it, Eligible::Grant(_))));
         if voters < quorum as usize && !is_open {
+            // Removing a person must not fail because a rule needs their vote.
+            let removed = people
+                .revoked
+                .iter()
+                .filter(|it| all.contains(&Eligible::Principal((*it).clone())));
+            let removed: Vec<_> = removed.map(|it| format!("`{it}`")).collect();
+            if people.is_declared && voters + removed.len() >= quorum as usize {
+                let message = format!(
+                    "too few people can approve without {}, so its calls will wait in vain: add a member to the team",
+                    removed.join(" and ")
+                );
+                self.compiled.warnings.push(problem(message));
+                return Ok(all);
+            }
             return Err(problem(match voters {
                 0 => "nobody could approve: add a member to the team".to_owned(),
                 _ => format!(
@@ -235,161 +257,5 @@ impl Compiler<'_> {
             }));
         }
         Ok(all)
-    }
-
-    /// Returns false if no action in the clause's scope has all arguments.
-    fn add_argument_tests(&mut self, clause: &mut Clause<'_>) -> Result<bool, Problem> {
-        let index = clause.index;
-        let when = &clause.rule.when;
-        let mut matching = Vec::new();
-        let mut skipped = Vec::new();
-        for (skill, action) in clause.scope.actions(self.context.skills) {
-            let arguments = when
-                .keys()
-                .map(|name| Argument::find(&action.listed.input, name));
-            match arguments.collect::<Option<Vec<_>>>() {
-                Some(arguments) => matching.push((skill, action, arguments)),
-                None => skipped.push(action.tool.name()),
-            }
-        }
-        if matching.is_empty() && matches!(clause.scope, Scope::Action(..)) {
-            return Err(self.missing_arguments(
-                index,
-                clause.rule,
-                std::slice::from_ref(&clause.scope),
-            ));
-        }
-        let Some((skill, _, first)) = matching.first() else {
-            return Ok(when.is_empty());
-        };
-        if !skipped.is_empty() && clause.decision != Decision::Allow {
-            let skipped = truncate::with_ellipsis(&skipped.join(", "), 200);
-            let message =
-                format!("it does not apply to these tools, which have other arguments: {skipped}");
-            self.compiled
-                .warnings
-                .push(rule_problem(index, "when", message));
-        }
-        for (position, ((name, condition), argument)) in when.iter().zip(first).enumerate() {
-            let problem = |message: &str| {
-                rule_problem(
-                    index,
-                    &pointer::join("when", name),
-                    format!("`{name}`: {message}"),
-                )
-            };
-            let site = Site {
-                paths: self.context.paths,
-                skill,
-                argument,
-            };
-            let test = Test::of(condition, &site).map_err(|it| problem(&it))?;
-            if test.has_local_path && self.context.location == Location::Remote {
-                let message = "the path is resolved on this machine: make it absolute, unless the server has the same one";
-                self.compiled.warnings.push(problem(message));
-            }
-            if matches!(condition, Condition::Tests(_)) {
-                let warnings = test
-                    .missing
-                    .iter()
-                    .map(|it| problem(&format!("`{it}` does not exist yet")));
-                self.compiled.warnings.extend(warnings);
-            }
-            let base = if test.kind == ValueType::Path {
-                skill.paths.base.as_ref()
-            } else {
-                None
-            };
-            let mut input = String::new();
-            for (_, action, arguments) in &matching {
-                let at = arguments
-                    .get(position)
-                    .map(|it| it.pointer.clone())
-                    .unwrap_or_default();
-                let reading = (test.kind, base.map(|it| it.display().to_string()));
-                input = self.inputs.add(name, reading, action.tool.name(), at);
-            }
-            clause.tests.push(test.cedar(&input));
-            if test.confines {
-                clause.confined.push(input);
-            }
-        }
-        Ok(true)
-    }
-
-    fn missing_arguments(&self, index: usize, rule: &Rule, scopes: &[Scope]) -> Problem {
-        let actions: Vec<_> = scopes
-            .iter()
-            .flat_map(|it| it.actions(self.context.skills))
-            .map(|it| it.1)
-            .collect();
-        let is_unknown = |name: &&String| {
-            actions
-                .iter()
-                .all(|it| Argument::find(&it.listed.input, name).is_none())
-        };
-        let Some(name) = rule.when.keys().find(is_unknown) else {
-            return rule_problem(index, "when", "no tool has all of these arguments");
-        };
-        let known = alternatives(
-            name,
-            actions.iter().flat_map(|it| field_names(&it.listed.input)),
-        );
-        let subject = match actions.as_slice() {
-            [only] => format!("`{}` has no", only.tool.name()),
-            _ => "none of its tools has the".to_owned(),
-        };
-        rule_problem(
-            index,
-            &pointer::join("when", name),
-            format!("{subject} argument `{name}`: {known}"),
-        )
-    }
-
-    /// Adds the budget that the clauses of one rule share.
-    fn add_limit(&mut self, clauses: &mut [Clause<'_>]) -> Result<(), String> {
-        let Some(rule) = clauses.first().map(|it| it.rule) else {
-            return Ok(());
-        };
-        let Some(written) = &rule.limit else {
-            return Ok(());
-        };
-        let quota = Quota::parse(&written.to_string())?;
-        let scopes: Vec<_> = clauses.iter().map(|it| it.scope.clone()).collect();
-        if quota.is_money() {
-            self.require_money(&scopes)?;
-        }
-        let limit = Limit {
-            autonomous: true,
-            matching: clauses.iter().map(|it| it.id.clone()).collect(),
-            ..quota.limit(
-                scopes
-                    .iter()
-                    .flat_map(|it| it.bundle_entries(self.context.skills))
-                    .collect(),
-            )
-        };
-        // The name identifies the total. It stays the same if only the rule's conditions or its number are changed, so
-        // that such an edit does not reset it.
-        let counted = (&rule.allow, &limit.by, limit.per);
-        let digest = truncate::chars(Fingerprint::short(facts_digest(&counted)).as_str(), 6);
-        let label = identifier(
-            rule.allow
-                .iter()
-                .flat_map(Several::iter)
-                .next()
-                .map_or("", String::as_str),
-        );
-        let limits = &mut self.compiled.bundle.limits;
-        let stem = format!("limit_{label}_{digest}");
-        let name = format!(
-            "{stem}_{}",
-            limits.keys().filter(|it| it.starts_with(&stem)).count() + 1
-        );
-        for clause in clauses {
-            clause.within_limit = Some(quota.test(&name));
-        }
-        limits.insert(name, limit);
-        Ok(())
     }
 }

@@ -1,6 +1,6 @@
 //! Compiles rules and budgets to Cedar.
 //!
-//! Cedar's policies have no order, so each rule's policies exclude the calls that an earlier rule matches.
+//! A rule becomes one policy for each tool or pattern that it names. The engine [evaluates those in order](policy::ordered).
 
 use std::collections::BTreeMap;
 
@@ -8,18 +8,16 @@ use contracts::{
     bundle::Bundle,
     rule::{Budget, Decision, Rule},
 };
+use policy::ordered::POLICIES_MAX;
 
 use crate::{
-    arguments::Inputs,
+    inputs::Inputs,
     paths::Resolver,
     people::Roster,
     problem::Problem,
     quantity::{AmountTest, Quota},
     scope::Skill,
 };
-
-/// Each clause needs a policy, and a bundle can have no more.
-const CLAUSES_MAX: usize = 1_000;
 
 /// Who runs the servers of the tools.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -64,6 +62,8 @@ pub struct Compiler<'a> {
     pub inputs: Inputs,
     pub(crate) policies: Vec<String>,
     pub(crate) compiled: Compiled,
+    /// The names of the totals to keep, each with the calls that it counts.
+    pub(crate) totals: BTreeMap<String, String>,
 }
 
 impl<'a> Compiler<'a> {
@@ -74,32 +74,37 @@ impl<'a> Compiler<'a> {
             inputs: Inputs::default(),
             policies: vec![format!("// {heading}")],
             compiled: Compiled::default(),
+            totals: BTreeMap::new(),
         }
     }
 
     /// Adds all rules, in their order, and returns their errors. They must have passed [`validate`].
     pub fn add_rules(&mut self, rules: &[Rule]) -> Vec<Problem> {
         let mut problems = Vec::new();
-        let mut clauses = Vec::new();
-        for (index, rule) in rules.iter().enumerate() {
-            match self.clauses(index, rule, &clauses) {
-                Ok(own) => clauses.extend(own),
-                Err(problem) => problems.push(problem),
+        let mut unconditional = Vec::new();
+        let mut count = 0;
+        for (index, rule) in rules.iter().enumerate().filter(|it| !it.1.is_unfinished()) {
+            let clauses = self
+                .clauses(index, rule, &unconditional)
+                .map_err(|it| problems.push(it));
+            for clause in clauses.unwrap_or_default() {
+                self.add_clause(&clause);
+                count += 1;
+                if clause.tests.is_empty() {
+                    unconditional.push(clause);
+                }
             }
-            if clauses.len() > CLAUSES_MAX {
-                let message =
-                    format!("the rules name more than {CLAUSES_MAX} tools: combine them with `*`");
-                return vec![rule_problem(index, "", message)];
+            if count > POLICIES_MAX {
+                return vec![too_many(index)];
             }
         }
-        self.add_clauses(&clauses);
         problems
     }
 
     /// `file` is the name of the generated file in the bundle.
     pub fn finish(self, file: &str) -> Compiled {
         let mut compiled = self.compiled;
-        compiled.bundle.visible = self.inputs.into_visible();
+        compiled.bundle.visible = self.inputs.0;
         let text = self.policies.join("\n\n") + "\n";
         compiled.bundle.policies.insert(file.to_owned(), text);
         compiled
@@ -108,6 +113,9 @@ impl<'a> Compiler<'a> {
 
 /// Checks what does not depend on the tools.
 pub fn validate(rules: &[Rule], budgets: &BTreeMap<String, Budget>) -> Vec<Problem> {
+    if rules.len() > POLICIES_MAX {
+        return vec![too_many(POLICIES_MAX)];
+    }
     let rules = rules.iter().enumerate().filter_map(|(index, rule)| {
         let (field, message) = validate_rule(rule).err()?;
         Some(rule_problem(index, field, message))
@@ -117,6 +125,16 @@ pub fn validate(rules: &[Rule], budgets: &BTreeMap<String, Budget>) -> Vec<Probl
         Some(Origin::Budget(name.clone()).problem(message))
     });
     rules.chain(budgets).collect()
+}
+
+fn too_many(index: usize) -> Problem {
+    rule_problem(
+        index,
+        "",
+        format!(
+            "there are more than {POLICIES_MAX} rules, counting each tool in a list: combine them with `*`, or list several values in one condition"
+        ),
+    )
 }
 
 fn validate_rule(rule: &Rule) -> Result<(), (&'static str, String)> {

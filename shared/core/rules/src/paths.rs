@@ -1,6 +1,6 @@
 //! The paths in a rule's conditions.
 
-use std::{collections::BTreeSet, path::PathBuf};
+use std::path::PathBuf;
 
 /// Where a server's files are, as far as its command shows.
 #[derive(Debug, Clone, Default)]
@@ -9,6 +9,8 @@ pub struct Paths {
     pub is_local: bool,
     /// The directory that the server resolves relative paths against, if it is known.
     pub base: Option<PathBuf>,
+    /// `base` as the file writes it, which is the same in every checkout.
+    pub portable_base: Option<String>,
     /// The directories in the command.
     pub directories: Vec<PathBuf>,
     /// Whether the server can reach only `directories`.
@@ -17,8 +19,8 @@ pub struct Paths {
 
 #[derive(Debug)]
 pub struct ResolvedPath {
-    /// The normalized, absolute forms of the path.
-    pub spellings: BTreeSet<String>,
+    /// It starts at the root, the project or the home directory.
+    pub normalized: String,
     /// Whether the path is on this machine, but does not exist.
     pub is_missing: bool,
 }
@@ -40,7 +42,7 @@ impl Resolver for AbsoluteOnly {
         }
         reject_wildcard(written, written)?;
         Ok(ResolvedPath {
-            spellings: [normalize(written, written)?].into(),
+            normalized: normalize(written, written)?,
             is_missing: false,
         })
     }
@@ -48,7 +50,12 @@ impl Resolver for AbsoluteOnly {
 
 /// Returns a path as policies see it. Errors name it as it is `written`.
 pub fn normalize(path: &str, written: &str) -> Result<String, String> {
-    policy::overlay::path::normalize(path, None)
+    let (base, path) = match path.strip_prefix('~') {
+        Some(rest) if rest.is_empty() || rest.starts_with('/') => (paths::HOME, format!(".{rest}")),
+        _ if path.starts_with('/') => (paths::PROJECT, path.to_owned()),
+        _ => (paths::PROJECT, format!("./{path}")),
+    };
+    paths::argument::normalize(&path, Some(base))
         .map_err(|cause| format!("cannot use `{written}`: {cause}"))
 }
 

@@ -6,7 +6,7 @@ use contracts::{
     facts::{ActorType, Eligible},
     ids::PrincipalId,
     operations::principal::PrincipalSummary,
-    principal::effective_grants,
+    principal::{TEAM_GRANT, effective_grants},
     registry::{Grant, Role},
 };
 
@@ -15,11 +15,14 @@ use crate::problem::alternatives;
 /// The identity of the person who runs `up`.
 pub const LOCAL_APPROVER: &str = "approver";
 
+/// The start of a team's member that stands for everyone with a grant `team.<name>`.
+const GROUP_PREFIX: &str = "group:";
+
 #[derive(Debug, Clone, Default)]
 pub struct Roster {
     /// The type and the grants of everyone.
     pub known: BTreeMap<PrincipalId, (ActorType, BTreeSet<String>)>,
-    /// Those that an operator has revoked, but that rules may still name. A project file does not bring them back.
+    /// Those who were removed, but whom rules and teams may still name.
     pub revoked: BTreeSet<PrincipalId>,
     pub teams: BTreeMap<String, Vec<PrincipalId>>,
     /// Whether the person who runs `up` works alone, and so decides for every team.
@@ -56,12 +59,34 @@ impl Roster {
         }
     }
 
+    /// Returns a warning for a name that is neither a person nor a team. An end user need not be in the roster.
+    pub(crate) fn unknown_user(&self, name: &str) -> Option<String> {
+        let people = self
+            .known
+            .iter()
+            .filter(|it| it.1.0 == ActorType::User)
+            .map(|it| it.0)
+            .chain(&self.revoked);
+        let granted = self
+            .known
+            .values()
+            .flat_map(|it| &it.1)
+            .filter_map(|it| it.strip_prefix(TEAM_GRANT));
+        let known: Vec<_> = people
+            .map(PrincipalId::as_str)
+            .chain(self.teams.keys().map(String::as_str))
+            .chain(granted)
+            .collect();
+        let is_known = known.contains(&name) || name.parse().is_ok_and(|it| is_from_provider(&it));
+        (!is_known).then(|| format!("`{name}` is not a known person or team, so it matches only an end user of that name: {}", alternatives(name, known)))
+    }
+
     /// Resolves a team, a person or `grant:NAME`. Also returns whether the local approver decides in its place.
     pub fn approvers(&self, name: &str) -> Result<(BTreeSet<Eligible>, bool), String> {
-        let team_grant = Eligible::Grant(format!("team.{name}"));
+        let team_grant = Eligible::Grant(format!("{TEAM_GRANT}{name}"));
         let id = name.parse::<PrincipalId>().ok();
         let eligible = if let Some(members) = self.teams.get(name) {
-            members.iter().cloned().map(Eligible::Principal).collect()
+            eligible_of(members)
         } else if let Some(grant) = name.strip_prefix("grant:") {
             [Eligible::Grant(grant.to_owned())].into()
         } else if let Some(id) = id.filter(|it| self.known.contains_key(it) || is_from_provider(it))
@@ -116,21 +141,36 @@ impl Roster {
         self.known.iter().filter(can_vote).count() + eligible.iter().filter(is_external).count()
     }
 
+    /// Returns whether some of those who are eligible are known only to an identity provider.
+    pub fn has_group(&self, eligible: &BTreeSet<Eligible>) -> bool {
+        let mut groups = self.teams.values().flatten().filter_map(group_of);
+        groups.any(|it| eligible.contains(&Eligible::Grant(format!("{TEAM_GRANT}{it}"))))
+    }
+
     /// Names approvers as the file does.
     pub fn describe(&self, eligible: &BTreeSet<Eligible>) -> String {
-        let is_team = |members: &[PrincipalId]| {
-            members
-                .iter()
-                .cloned()
-                .map(Eligible::Principal)
-                .collect::<BTreeSet<_>>()
-                == *eligible
-        };
-        match self.teams.iter().find(|(_, members)| is_team(members)) {
+        match self
+            .teams
+            .iter()
+            .find(|(_, members)| eligible_of(members) == *eligible)
+        {
             Some((name, _)) => name.clone(),
             None => describe_approvers(eligible),
         }
     }
+}
+
+fn eligible_of(members: &[PrincipalId]) -> BTreeSet<Eligible> {
+    let eligible = |id: &PrincipalId| match group_of(id) {
+        Some(group) => Eligible::Grant(format!("{TEAM_GRANT}{group}")),
+        None => Eligible::Principal(id.clone()),
+    };
+    members.iter().map(eligible).collect()
+}
+
+/// Returns the name in a team's member such as `group:finance`.
+pub fn group_of(member: &PrincipalId) -> Option<&str> {
+    member.as_str().strip_prefix(GROUP_PREFIX)
 }
 
 pub fn describe_approvers(eligible: &BTreeSet<Eligible>) -> String {

@@ -7,11 +7,12 @@ use contracts::{
     rule::{Access, Budget, Decision, Rule},
     truncate,
 };
+use policy::ordered::labels::{ConditionKind, RuleLabel};
 
 use crate::{
     arguments::identifier,
-    cedar::{ANY_ACTION, AUTOMATICALLY, Policy, WITH_APPROVAL},
-    clauses::Clause,
+    cedar::{ANY_ACTION, AUTOMATICALLY, Policy},
+    clauses::{Clause, Test},
     compile::{Compiler, Origin},
     problem::Problem,
     quantity::Quota,
@@ -29,46 +30,32 @@ impl Compiler<'_> {
             .extend(origin.map(|it| (policy.id.clone(), it)));
     }
 
-    pub(crate) fn add_clauses(&mut self, clauses: &[Clause<'_>]) {
-        for clause in clauses {
-            let earlier = clauses.iter().filter(|it| it.index < clause.index);
-            let mut policy = clause.policy(earlier);
-            let origin = Some(Origin::Rule(clause.index));
-            match clause.decision {
-                Decision::Allow => {
-                    self.add_exceeded_limit(clause, &policy, clauses);
-                    policy.when.extend(clause.within_limit.clone());
-                    policy
-                        .annotations
-                        .push(("lowersRisk", self.lowered_action(clause)));
-                    policy
-                        .annotations
-                        .push(("confines", clause.confined.join(", ")));
-                    self.add(&policy, origin);
-                }
-                Decision::Ask => {
-                    let approval = Policy {
-                        id: format!("{}.approval", clause.id),
-                        action: WITH_APPROVAL,
-                        ..policy.clone()
-                    };
-                    let approvers: Vec<_> =
-                        clause.approvers.iter().map(ToString::to_string).collect();
-                    policy.annotations.push(("approvers", approvers.join(", ")));
-                    policy
-                        .annotations
-                        .extend(clause.rule.quorum.map(|it| ("quorum", it.to_string())));
-                    policy.is_permit = false;
-                    policy.action = AUTOMATICALLY;
-                    self.add(&policy, origin);
-                    self.add(&approval, None);
-                }
-                Decision::Deny => {
-                    policy.is_permit = false;
-                    self.add(&policy, origin);
+    pub(crate) fn add_clause(&mut self, clause: &Clause<'_>) {
+        let mut policy = clause.policy();
+        match clause.decision {
+            Decision::Allow => {
+                policy.annotations.extend([
+                    ("lowersRisk", self.lowered_action(clause)),
+                    ("confines", clause.confined.join(", ")),
+                ]);
+                if clause.rule.limit.is_some() {
+                    self.compiled.origins.insert(
+                        format!("{}.over-limit", clause.id),
+                        Origin::OverLimit(clause.index),
+                    );
                 }
             }
+            Decision::Ask => {
+                let approvers: Vec<_> = clause.approvers.iter().map(ToString::to_string).collect();
+                policy.annotations.push(("approvers", approvers.join(", ")));
+                policy
+                    .annotations
+                    .extend(clause.rule.quorum.map(|it| ("quorum", it.to_string())));
+                policy.action = AUTOMATICALLY;
+            }
+            Decision::Deny => {}
         }
+        self.add(&policy, Some(Origin::Rule(clause.index)));
     }
 
     /// Returns the action whose declared risk an `allow` lowers. A pattern never lowers one.
@@ -84,42 +71,6 @@ impl Compiler<'_> {
             .filter(|it| it.is_declared_high())
             .map(policy::survey::Tool::name)
             .collect()
-    }
-
-    /// Explains a call that exceeds a limit. It requires approval unless a later rule decides, because the default
-    /// policy might let it run.
-    fn add_exceeded_limit(&mut self, clause: &Clause<'_>, allow: &Policy, all: &[Clause<'_>]) {
-        let Some((within, limit)) = clause.within_limit.as_ref().zip(clause.rule.limit.as_ref())
-        else {
-            return;
-        };
-        let mut policy = Policy {
-            id: format!("{}.limit", clause.id),
-            annotations: vec![
-                ("description", format!("more than {limit}")),
-                (
-                    "reason",
-                    format!("rule {} allows only {limit}", clause.index + 1),
-                ),
-            ],
-            action: WITH_APPROVAL,
-            ..allow.clone()
-        };
-        policy.unless.push(within.clone());
-        self.add(&policy, None);
-        let later = all
-            .iter()
-            .filter(|it| it.index > clause.index && it.scope.may_overlap(&clause.scope));
-        if later.clone().any(|it| it.decides(&clause.scope)) {
-            return;
-        }
-        policy.id = format!("{}.over-limit", clause.id);
-        policy.is_permit = false;
-        policy.action = AUTOMATICALLY;
-        policy
-            .unless
-            .extend(later.map(|it| it.test_within(&clause.scope)));
-        self.add(&policy, Some(Origin::OverLimit(clause.index)));
     }
 
     pub fn add_budget(&mut self, name: &str, budget: &Budget) -> Result<(), Problem> {
@@ -147,6 +98,14 @@ impl Compiler<'_> {
             .warnings
             .extend(missing.into_iter().map(problem));
         let total = format!("budget_{}", identifier(name));
+        let test = Test::new(
+            quota.test(&total),
+            ConditionKind::Budget,
+            name,
+            &budget.limit.to_string(),
+        )
+        .in_currency(quota.currency());
+        let label = test.label.map(|it| it.to_string()).unwrap_or_default();
         for (number, entry) in of.iter().enumerate() {
             let scope = match entry.split_once('/') {
                 Some((key, action)) => key.parse().map(|key| Scope::Action(key, action.to_owned())),
@@ -155,6 +114,7 @@ impl Compiler<'_> {
             let policy = Policy {
                 id: format!("budget-{}.{}", identifier(name), number + 1),
                 annotations: vec![
+                    ("budget", label.clone()),
                     ("description", format!("more than {}", budget.limit)),
                     (
                         "reason",
@@ -165,7 +125,8 @@ impl Compiler<'_> {
                 action: ANY_ACTION,
                 resource: scope.map_err(|it| problem(it.to_string()))?.constraint(),
                 when: Vec::new(),
-                unless: vec![quota.test(&total)],
+                unless: vec![test.cedar.clone()],
+                labels: Vec::new(),
             };
             self.add(&policy, Some(origin.clone()));
         }
@@ -210,8 +171,7 @@ impl Clause<'_> {
         }
     }
 
-    /// Returns a permit for the calls that this clause matches, apart from its limit, and that no earlier one does.
-    fn policy<'a>(&self, earlier: impl Iterator<Item = &'a Clause<'a>>) -> Policy {
+    fn policy(&self) -> Policy {
         let number = self.index + 1;
         let reason = match &self.rule.reason {
             Some(reason) => format!(
@@ -223,23 +183,41 @@ impl Clause<'_> {
                 self.predicate().replace(char::is_control, " ")
             ),
         };
-        let overlapping = earlier.filter(|it| it.scope.may_overlap(&self.scope));
+        let is_permit = self.decision == Decision::Allow;
+        let scope = self.scope.remaining_test().map(Test::of_tools);
+        let tests = || scope.iter().chain(&self.tests);
+        let labels = (1..)
+            .zip(tests())
+            .filter_map(|(number, it)| Some((number, it.label.clone()?)));
+        let label = RuleLabel {
+            number: u32::try_from(number).unwrap_or(u32::MAX),
+            id: self.rule.id(),
+        };
+        let mut description = self.rule.describe_conditions();
+        if !self.covered.is_empty() {
+            description = format!(
+                "{description} (also checks {})",
+                Vec::from_iter(self.covered.clone()).join(", ")
+            );
+        }
         Policy {
             id: self.id.clone(),
             annotations: vec![
-                ("description", self.rule.describe_conditions()),
+                ("rule", label.to_string()),
+                ("description", description),
                 ("reason", truncate::with_ellipsis(&reason, REASON_CHARS_MAX)),
             ],
-            is_permit: true,
+            is_permit,
+            // Only an `allow` that does not match is explained.
+            labels: if is_permit {
+                labels.collect()
+            } else {
+                Vec::new()
+            },
             action: ANY_ACTION,
             resource: self.scope.constraint(),
-            when: self
-                .scope
-                .remaining_test()
-                .into_iter()
-                .chain(self.tests.clone())
-                .collect(),
-            unless: overlapping.map(|it| it.test_within(&self.scope)).collect(),
+            when: tests().map(|it| it.cedar.clone()).collect(),
+            unless: Vec::new(),
         }
     }
 }

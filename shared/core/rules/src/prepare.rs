@@ -66,6 +66,7 @@ impl Current<'_> {
         };
         let heading = "Generated from the rules in the console. Edit those instead.";
         let mut compiler = Compiler::new(context, heading);
+        compiler.keep_totals(self.bundle, &ConsoleRules::of(self.bundle).rules, rules);
         require_none(compiler.add_rules(rules))?;
         let output = compiler.finish(CONSOLE_FILE);
         let bundle = self.merge(rules, &output)?;
@@ -112,6 +113,8 @@ impl Current<'_> {
             bundle.trust = self.bundle.trust.clone();
             kept.push(KeptPart::Trust);
         }
+        bundle.places.clone_from(&self.bundle.places);
+        bundle.pending.clone_from(&self.bundle.pending);
         admit_approvers(&mut bundle, &project.declared.rules);
         let engine = load(&bundle)?;
         let warnings = report::bundle_warnings(&engine, self.actions);
@@ -158,7 +161,10 @@ impl Current<'_> {
             .map(Engine::risk_lowerings)
             .unwrap_or_default();
         let lowered = engine.risk_lowerings();
-        let lowered = lowered.difference(&lowered_before).map(|it| it.0.clone());
+        let lowered = lowered
+            .difference(&lowered_before)
+            .map(|it| it.0.clone())
+            .chain(engine.newly_lowered(active.as_ref()));
         Candidate {
             bundle,
             warnings,

@@ -16,6 +16,16 @@ pub struct Problem {
 }
 
 impl Problem {
+    /// Returns the index of the rule that has the problem.
+    pub fn rule(&self) -> Option<usize> {
+        self.at
+            .strip_prefix("/rules/")?
+            .split('/')
+            .next()?
+            .parse()
+            .ok()
+    }
+
     pub fn new(at: impl Into<String>, message: impl Into<String>) -> Self {
         Self {
             at: at.into(),

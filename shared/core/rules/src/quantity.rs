@@ -11,11 +11,11 @@ use contracts::{
 use crate::cedar::literal;
 
 /// Matches the actions that move money.
-const MOVES_MONEY: &str =
+pub(crate) const MOVES_MONEY: &str =
     r#"(resource.effect == Effect::"money" || resource.labels.contains("money"))"#;
 
 /// `up to 50 EUR` or `over 50 EUR`.
-pub struct AmountTest {
+pub(crate) struct AmountTest {
     pub is_over: bool,
     bound: Amount,
 }
@@ -39,16 +39,13 @@ impl AmountTest {
 
     pub fn test(&self) -> String {
         let negation = if self.is_over { "!" } else { "" };
-        format!(
-            "{MOVES_MONEY} && {negation}({})",
-            is_at_most("amount", &self.bound)
-        )
+        format!("{negation}({})", is_at_most("amount", &self.bound))
     }
 }
 
 /// `20 per hour`, `500 EUR per day` or `5 per month per agent`.
 #[derive(Debug)]
-pub struct Quota {
+pub(crate) struct Quota {
     max: Max,
     per: Window,
     is_per_agent: bool,
@@ -143,4 +140,51 @@ fn money(number: &str, currency: &str) -> Option<Amount> {
         && minor.bytes().all(|it| it.is_ascii_digit());
     let minor = minor.parse().ok()?;
     is_valid.then_some(Amount { minor, currency })
+}
+
+/// Rewrites the spellings of numbers and currencies that have only one meaning, such as `€1,000` to `1000 EUR`.
+pub fn canonical(text: &str) -> String {
+    let mut spaced = text.to_owned();
+    for (symbol, code) in [('€', "EUR"), ('£', "GBP"), ('₹', "INR")] {
+        spaced = spaced.replace(symbol, &format!(" {code} "));
+    }
+    let mut words: Vec<_> = spaced.split_whitespace().map(str::to_owned).collect();
+    let Some(mut at) = words
+        .iter()
+        .position(|it| it.starts_with(|it: char| it.is_ascii_digit()))
+    else {
+        return text.to_owned();
+    };
+    let is_code = |it: &String| it.len() == 3 && it.bytes().all(|it| it.is_ascii_uppercase());
+    if at > 0 && words.get(at - 1).is_some_and(is_code) {
+        words.swap(at - 1, at);
+        at -= 1;
+    }
+    let decimals = words
+        .get(at + 1)
+        .map_or(0, |it| minor_digits(&it.to_ascii_uppercase()));
+    if let Some(number) = words.get_mut(at) {
+        *number = without_commas(number, decimals);
+    }
+    let rewritten = words.join(" ");
+    // An error quotes what the user wrote.
+    if AmountTest::parse(&rewritten).is_ok() || Quota::parse(&rewritten).is_ok() {
+        rewritten
+    } else {
+        text.to_owned()
+    }
+}
+
+fn without_commas(number: &str, decimals: usize) -> String {
+    let whole = number.split('.').next().unwrap_or(number);
+    let lengths: Vec<_> = whole.split(',').map(str::len).collect();
+    match lengths.as_slice() {
+        [_, 1 | 2] if whole == number => number.replace(',', "."),
+        // In a currency with three decimals, `1,000` can also be one.
+        [_, 3] if whole == number && decimals >= 3 => number.to_owned(),
+        [1..=3, groups @ ..] if !number.starts_with('0') && groups.iter().all(|it| *it == 3) => {
+            number.replacen(',', "", groups.len())
+        }
+        _ => number.to_owned(),
+    }
 }

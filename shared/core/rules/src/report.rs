@@ -14,8 +14,7 @@ use policy::{
     defaults::default_bundle,
     engine::Engine,
     overlay::number::Micros,
-    reason_text::UNKNOWN_AMOUNT,
-    survey::{Preview, Previews, Survey, Tool},
+    survey::{Obstacle, Preview, Previews, Survey, Tool},
 };
 use serde::Serialize;
 use skills::entry_point::is_reserved;
@@ -86,12 +85,7 @@ pub fn review(subject: &Subject<'_>) -> Result<Report, Vec<Problem>> {
     for (id, message) in found {
         let file = subject.engine.source(&id).map_or("", |it| it.0);
         if let Some(origin) = subject.origins.get(&id) {
-            let advice = if message.contains("high risk") {
-                ": to lower its risk, name the tool without `*`"
-            } else {
-                ""
-            };
-            problems.push(origin.problem(format!("it {message}{advice}")));
+            problems.push(origin.problem(format!("it {message}")));
         } else if subject.written.contains_key(file) {
             problems.push(Problem::new(
                 "/cedar",
@@ -104,7 +98,7 @@ pub fn review(subject: &Subject<'_>) -> Result<Report, Vec<Problem>> {
     if !problems.is_empty() {
         return Err(problems);
     }
-    let partial = surveyed.iter().filter(|it| !it.1.is_complete);
+    let partial = surveyed.iter().filter(|it| !it.1.has_each_rule);
     warnings.extend(partial.map(|it| {
         format!(
             "`{}` has too many combinations of conditions to check them all",
@@ -157,9 +151,24 @@ fn defects(survey: &Survey<'_>, surveyed: &Surveyed<'_>) -> BTreeMap<String, Str
             found.entry((*id).clone()).or_insert(message);
         }
     }
-    for id in engine.automatic_permit_ids().difference(&defaults) {
-        if let Some(cause) = survey.why_ineffective(id, all()) {
-            found.insert(id.clone(), format!("has no effect: {cause}"));
+    let mut by_permit = BTreeMap::<&String, Vec<_>>::new();
+    for (tool, preview) in all() {
+        for id in preview.allowed_by.difference(&defaults) {
+            by_permit.entry(id).or_default().push((tool, preview));
+        }
+    }
+    for (id, previews) in by_permit {
+        if let Some(cause) = survey.why_ineffective(id, previews) {
+            let is_rule = engine
+                .source(id)
+                .is_some_and(|it| it.1.labels.rule.is_some());
+            let advice = match cause {
+                Obstacle::HighRisk { .. } if is_rule => {
+                    ": to lower its risk, name the tool without `*`"
+                }
+                Obstacle::HighRisk { .. } | Obstacle::Forbidden { .. } => "",
+            };
+            found.insert(id.clone(), format!("has no effect: {cause}{advice}"));
         }
     }
     found
@@ -234,16 +243,30 @@ impl Subject<'_> {
             return BTreeMap::new();
         }
         let mut problems = BTreeMap::new();
-        for (index, rule) in self.rules.iter().enumerate() {
+        let mut by_rule = BTreeMap::<&Origin, Vec<_>>::new();
+        for tool in surveyed {
+            for origin in tool
+                .1
+                .all
+                .iter()
+                .filter_map(|it| self.rule_of(it))
+                .collect::<BTreeSet<_>>()
+            {
+                by_rule.entry(origin).or_default().push(tool);
+            }
+        }
+        for (index, rule) in self
+            .rules
+            .iter()
+            .enumerate()
+            .filter(|it| !it.1.is_unfinished())
+        {
             let origin = Origin::Rule(index);
             let Some((decision, patterns)) = rule.decision() else {
                 continue;
             };
             let is_own = |it: &Preview| self.rule_of(it) == Some(&origin);
-            let covered: Vec<_> = surveyed
-                .iter()
-                .filter(|it| it.1.all.iter().any(is_own))
-                .collect();
+            let covered = by_rule.get(&origin).map(Vec::as_slice).unwrap_or_default();
             // Built-in skills are not surveyed, and `*` may be meant for tools that are added later.
             let is_surveyed = !patterns
                 .iter()
@@ -319,13 +342,10 @@ impl Subject<'_> {
 
     /// Returns the rule that matches a call first.
     fn rule_of(&self, preview: &Preview) -> Option<&Origin> {
-        let rules = self
-            .origins
-            .iter()
-            .filter(|(_, origin)| !matches!(origin, Origin::Budget(_)));
-        rules
-            .filter(|(id, _)| preview.matches(id))
-            .map(|it| it.1)
+        let matching = preview.allowed_by.iter().chain(&preview.verdict.policy_ids);
+        matching
+            .filter_map(|id| self.origins.get(id))
+            .filter(|it| !matches!(it, Origin::Budget(_)))
             .min()
     }
 
@@ -423,9 +443,8 @@ impl Subject<'_> {
 
     /// Explains why a call that a policy allows requires approval.
     fn describe_override(&self, tool: &Tool, preview: &Preview, origin: Option<&Origin>) -> String {
-        let cause = preview.verdict.reasons.first();
-        if cause.is_none_or(|it| it != UNKNOWN_AMOUNT) {
-            return cause.cloned().unwrap_or_default();
+        if !tool.moves_money() || preview.sample.amount.is_some() {
+            return preview.verdict.reasons.first().cloned().unwrap_or_default();
         }
         // The row also stands for large amounts, if the rule matches any.
         match origin {
@@ -470,22 +489,29 @@ impl Subject<'_> {
                 minor / 100,
                 minor % 100
             ),
-            None => UNKNOWN_AMOUNT.to_owned(),
+            None => "the amount is unknown".to_owned(),
         }
     }
 
     /// Finds the tools that change things through the same argument as one that a rule restricts, but have no rule.
     fn bypasses(&self, rows: &[Row]) -> Vec<Problem> {
-        let has_rule = |name: &str| rows.iter().any(|it| it.tool == name && it.by != DEFAULT);
+        let decided: BTreeSet<_> = rows
+            .iter()
+            .map(|it| (it.tool.as_str(), it.by.as_str()))
+            .collect();
+        let ruled: BTreeSet<_> = decided
+            .iter()
+            .filter(|it| it.1 != DEFAULT)
+            .map(|it| it.0)
+            .collect();
+        let has_rule = |name: &str| ruled.contains(name);
         let mut problems = Vec::new();
         let mut reported = BTreeSet::new();
         for (index, rule) in self.rules.iter().enumerate() {
             let origin = Origin::Rule(index);
+            let label = origin.label();
             for skill in self.skills {
-                let is_restricted = |name: &str| {
-                    rows.iter()
-                        .any(|it| it.tool == name && it.by == origin.label())
-                };
+                let is_restricted = |name: &str| decided.contains(&(name, label.as_str()));
                 let writes = skill
                     .actions
                     .iter()

@@ -77,9 +77,7 @@ impl Scope {
         if pattern == ALL_TOOLS || pattern == "*/*" {
             return Ok(vec![Self::All]);
         }
-        // Agents see `files/write_file` as `files__write_file`.
-        let split = pattern.split_once('/').or_else(|| pattern.split_once("__"));
-        let (server, action) = split.unwrap_or((pattern, "*"));
+        let (server, action) = split(pattern);
         let matching = skills.iter().filter(|it| {
             it.name.as_str() == server
                 || it.key.as_str() == server
@@ -135,7 +133,9 @@ impl Scope {
     fn contains(&self, skill: &SkillKey, action: &str) -> bool {
         match self {
             Self::All => !is_reserved(skill.as_str()),
-            Self::Pattern(key, pattern) => key == skill && matches(pattern, action),
+            Self::Pattern(key, pattern) => {
+                key == skill && policy::ordered::matches_pattern(pattern, action)
+            }
             Self::Action(key, name) => key == skill && name == action,
         }
     }
@@ -156,13 +156,6 @@ impl Scope {
             Self::All => *self == Self::All,
             // A `*` in the other pattern can be matched only by a `*` in this one.
             Self::Pattern(key, action) | Self::Action(key, action) => self.contains(key, action),
-        }
-    }
-
-    pub fn may_overlap(&self, other: &Self) -> bool {
-        match (self, other) {
-            (Self::Pattern(one, _), Self::Pattern(other, _)) => one == other,
-            _ => self.covers(other) || other.covers(self),
         }
     }
 
@@ -204,36 +197,10 @@ impl Scope {
             Self::Pattern(..) | Self::Action(..) => None,
         }
     }
-
-    /// Returns the whole scope as one test.
-    pub fn test(&self) -> String {
-        match self {
-            Self::All => IS_INSTALLED.to_owned(),
-            Self::Pattern(key, action) | Self::Action(key, action) => {
-                format!(
-                    "resource.skill == {} && resource.name like {}",
-                    literal(key.as_str()),
-                    literal(action)
-                )
-            }
-        }
-    }
 }
 
-/// Matches a name against a pattern in which `*` stands for any text.
-fn matches(pattern: &str, name: &str) -> bool {
-    let mut parts = pattern.split('*');
-    let Some(mut rest) = name.strip_prefix(parts.next().unwrap_or_default()) else {
-        return false;
-    };
-    let Some(last) = parts.next_back() else {
-        return rest.is_empty();
-    };
-    for part in parts {
-        match rest.split_once(part) {
-            Some((_, after)) => rest = after,
-            None => return false,
-        }
-    }
-    rest.ends_with(last)
+/// Splits a pattern into its server and its tool. Agents see `files/write_file` as `files__write_file`.
+pub fn split(pattern: &str) -> (&str, &str) {
+    let parts = pattern.split_once('/').or_else(|| pattern.split_once("__"));
+    parts.unwrap_or((pattern, "*"))
 }

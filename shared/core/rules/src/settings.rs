@@ -7,13 +7,14 @@ use serde_json::{Value, json};
 /// In the default policies of earlier releases, this line kept other policies from naming approvers.
 const DEFAULT_APPROVERS: &str = "@approvers(\"grant:execution.approve\")\n";
 
-/// Returns the entries of a bundle by JSON pointer. The trusted keys belong to a control plane, and are never shared.
+/// Returns the entries of a bundle by JSON pointer. The trusted keys and the places belong to a control plane, and are never shared.
 pub fn settings(bundle: &Bundle) -> Vec<(String, Value)> {
     let mut entries = Vec::new();
     for (field, value) in json!(bundle).as_object().cloned().unwrap_or_default() {
         let at = pointer::join("", &field);
         match value {
-            _ if ["trust", "project", "console"].contains(&field.as_str()) => {}
+            _ if ["trust", "project", "console", "places", "pending"].contains(&field.as_str()) => {
+            }
             Value::Object(table) => entries.extend(
                 table
                     .into_iter()

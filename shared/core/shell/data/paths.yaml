@@ -1,6 +1,7 @@
+# `protected.rs` in the crate `paths` adds the files that are protected on every route.
 paths:
   control_plane:
-    - .control-plane/ .control-plane-private/ ~/.config/controlplane/
+    - ~/.config/controlplane/
 
   credentials:
     - .env .env.* *.env .envrc .dev.vars .flaskenv
@@ -26,17 +27,14 @@ paths:
   ordinary:
     - .env*.example .env*.sample .env*.template .env*.dist .env*.defaults example.env sample.env .env.d.ts
     - id_*.pub .git/*.lock .git/info/exclude .git/commit_editmsg
-    - .claude/plans/ ~/.claude/projects/*/memory/ ~/.cursor/plans/ ~/.gemini/tmp/ ~/.copilot/session-state/
+    - ~/.claude/projects/*/memory/ ~/.cursor/plans/ ~/.gemini/tmp/ ~/.copilot/session-state/
 
   settings:
-    - .claude/ .codex/ .cursor/ .gemini/ .copilot/ .windsurf/ .continue/ .opencode/ .factory/ .kiro/ .roo/ .amazonq/
-    - .mcp.json mcp.json opencode.json opencode.jsonc .aider.conf.yml claude_desktop_config.json managed-settings.json
-    - .github/hooks/ .github/copilot/ .vscode/ .devcontainer/ controlplane.yaml controlplane.lock
-    - .git/ .gitconfig .husky/ .githooks/ .pre-commit-config.yaml lefthook.y*ml ~/.config/git/ ~/.config/opencode/
+    - .vscode/ .devcontainer/
+    - .git/ .gitconfig .husky/ .githooks/ .pre-commit-config.yaml lefthook.y*ml ~/.config/git/
     - .bashrc .bash_profile .bash_login .bash_logout .bash_aliases .profile .zshrc .zshenv .zprofile .zlogin
     - ~/.config/fish/ ~/.config/autostart/ ~/.config/systemd/ ~/library/launchagents/ ~/.local/bin/ ~/bin/
     - ~/.config/pip/ ~/.pip/ ~/.cargo/config* ~/.cargo/bin/ ~/.yarnrc* ~/.curlrc ~/.wgetrc
-    - /etc/claude-code/ /etc/codex/ /etc/cursor/ /etc/gemini-cli/ /etc/github-copilot/
 
   ci:
     - .github/workflows/ .github/actions/ .github/dependabot.y*ml codeowners .gitlab-ci.y*ml .gitlab/ci/ .circleci/

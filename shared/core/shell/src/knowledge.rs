@@ -2,6 +2,7 @@
 
 use std::{cell::OnceCell, collections::BTreeMap};
 
+use paths::protected;
 use regex::bytes::{Regex, RegexBuilder};
 use serde::Deserialize;
 
@@ -218,7 +219,7 @@ impl Knowledge {
             rule.is_custom = true;
         }
         custom.check_expressions()?;
-        let mut knowledge = custom;
+        let mut knowledge = custom.with_protected_paths();
         for text in BUILT_IN {
             let part = Self::parse(text)?;
             assert!(
@@ -238,7 +239,7 @@ impl Knowledge {
         match extension {
             // Its examples can use any command.
             Some(_) => Self::load(extension),
-            None => Self::parse(PATHS),
+            None => Self::parse(PATHS).map(Self::with_protected_paths),
         }
     }
 
@@ -247,6 +248,18 @@ impl Knowledge {
         let rules = self.rules.iter().map(|it| self.check_rule(it));
         let results = rules.chain([self.check_expressions()]);
         results.filter_map(Result::err).collect()
+    }
+
+    fn with_protected_paths(mut self) -> Self {
+        for (kind, names) in [
+            (PathKind::ControlPlane, protected::SECRETS.as_slice()),
+            (PathKind::Settings, &protected::SETTINGS),
+            (PathKind::Settings, &protected::MANAGED),
+            (PathKind::Ordinary, &[protected::PLANS]),
+        ] {
+            self.paths.entry(kind).or_default().push(names.join(" "));
+        }
+        self
     }
 
     fn parse(text: &str) -> Result<Self, InvalidKnowledge> {

@@ -1,18 +1,13 @@
 //! The machine that a call runs on, and what accessing a path there means.
 
+use paths::{protected::WORKTREES, relative};
+
 use crate::{
     UNKNOWN,
     effect::Effect,
     knowledge::{Knowledge, PathKind},
     pattern::{has_wildcard, matches, without_brackets},
 };
-
-/// Agents keep a project's worktrees in these directories of the project.
-const WORKTREES: [&str; 3] = [
-    ".claude/worktrees/",
-    ".cursor/worktrees/",
-    ".gemini/worktrees/",
-];
 
 const TEMPORARY: [&str; 6] = [
     "/tmp",
@@ -339,10 +334,22 @@ impl<'a> Location<'a> {
 
     fn is(&self, kind: PathKind) -> bool {
         let path = self.path.to_lowercase();
-        let in_home = relative(&self.path, &self.site.home).map(str::to_lowercase);
-        let local = self
-            .in_project()
-            .map_or_else(|| path.clone(), str::to_lowercase);
+        // A protected name is protected in every spelling.
+        let fold = match kind {
+            PathKind::ControlPlane | PathKind::Credentials | PathKind::Settings | PathKind::Ci => {
+                paths::fold
+            }
+            PathKind::Ordinary
+            | PathKind::Readable
+            | PathKind::Personal
+            | PathKind::System
+            | PathKind::Scratch
+            | PathKind::Disposable
+            | PathKind::Database
+            | PathKind::Data => str::to_lowercase,
+        };
+        let in_home = relative(&self.path, &self.site.home).map(fold);
+        let local = fold(self.in_project().unwrap_or(&self.path));
         // A wildcard can select a credential file, but never shows that a file is harmless.
         let expands = kind == PathKind::Credentials;
         let mut patterns = self.knowledge.paths.get(&kind).into_iter().flatten();
@@ -388,21 +395,7 @@ fn selects(pattern: &str, name: &str) -> bool {
         && matches(&without_brackets(pattern), name.trim_end_matches('*'))
 }
 
-/// Returns the rest of a path that is in the directory, or is the directory.
-fn relative<'p>(path: &'p str, directory: &str) -> Option<&'p str> {
-    let rest = path.strip_prefix(directory.trim_end_matches('/'))?;
-    rest.strip_prefix('/').or(rest.is_empty().then_some(rest))
-}
-
-/// Removes `.`, `..` and extra slashes from an absolute path.
+/// Normalizes a path that starts at the root, with or without its slash.
 pub(crate) fn normalize(path: &str) -> String {
-    let mut names = Vec::new();
-    for name in path.split('/') {
-        match name {
-            "" | "." => {}
-            ".." => drop(names.pop()),
-            name => names.push(name),
-        }
-    }
-    format!("/{}", names.join("/"))
+    paths::normalize(&format!("/{path}"))
 }

@@ -12,12 +12,15 @@
 //! * [`manifest_error`]: the findings and their codes
 //! * [`mod@review`]: authoring errors that block the installation of a new manifest
 //! * [`shape`]: the fields and items that a schema describes
+//! * [`meaning`]: what an input means; [`words`]: the words of names and descriptions
 
 pub mod canonical;
 pub mod entry_point;
 pub mod key;
 pub mod manifest_error;
+pub mod meaning;
 pub mod review;
 pub mod shape;
 pub mod signature;
 pub mod verify;
+pub mod words;

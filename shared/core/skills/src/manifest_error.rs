@@ -280,6 +280,7 @@ impl ManifestError {
         VerificationIssue {
             code: self.code().as_str().to_owned(),
             message: self.to_string(),
+            is_lowering: false,
         }
     }
 }

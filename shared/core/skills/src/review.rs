@@ -106,6 +106,7 @@ pub fn issues(manifest: &SkillManifest) -> Vec<VerificationIssue> {
     let issues = errors.map(|error| VerificationIssue {
         code: Code::ManifestInvalid.as_str().to_owned(),
         message: format!("`{}`: {}", error.path, error.message),
+        is_lowering: false,
     });
     issues.collect()
 }

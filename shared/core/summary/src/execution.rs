@@ -17,7 +17,6 @@ use contracts::{
 use crate::{
     Sources, next,
     outcome::{self, Described},
-    proposal,
     reason::Reasons,
     unless_empty,
 };
@@ -113,7 +112,7 @@ fn without_plan(sources: Sources<'_>, explanations: &[Explained]) -> CallSummary
             SentencePart::new(PartKind::Text, "Request to "),
             SentencePart::new(
                 PartKind::Value,
-                sources.masked(&proposal::words(name.as_str()).join(" ")),
+                sources.masked(&contracts::wording::words(name.as_str()).join(" ")),
             ),
         ],
         None => vec![SentencePart::new(PartKind::Text, "Request without a plan")],

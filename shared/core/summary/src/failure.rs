@@ -98,6 +98,7 @@ fn describe(code: &str) -> (&'static str, Message) {
             ("The tool is busy", Omit)
         }
         E::InvalidRequest | E::InvalidInputs | E::InvalidInput => ("The inputs are invalid", Quote),
+        E::PathRedirected => ("A path leads to a folder with other rules", Omit),
         E::CredentialsUnavailable => ("The tool's credentials are not available", Omit),
         E::ConnectionExpired => ("The user must connect their account again", Omit),
         E::ToolUnauthorized => ("The tool did not accept its credentials", Omit),

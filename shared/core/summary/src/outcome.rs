@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use contracts::{
     batch::ItemRef,
     events::executor::FailureCode,
-    facts::{Eligible, StepVerdict},
+    facts::{CauseCode, Eligible, StepVerdict},
     ids::PrincipalId,
     operations::{
         execution::{BatchProgress, OpenApproval, StepStatus, StepSummary, Vote},
@@ -180,17 +180,14 @@ fn policy_reasons(sources: Sources<'_>, step: &StepSummary) -> Reasons {
         Some(_) | None => recorded.iter().map(String::as_str).collect(),
     };
     let reasons = reasons.into_iter().map(without_item_markers);
-    let reasons: Vec<_> = reasons.map(|it| reword(step, it)).collect();
+    let reasons: Vec<_> = reasons.map(|it| reword(sources, step, it)).collect();
     Reasons::recorded(sources, reasons.iter().map(String::as_str))
 }
 
 /// Numbers the items of a batch as rows, from 1. Omits the number of a rule that denied the call, which its outcome names.
-fn reword(step: &StepSummary, reason: &str) -> String {
-    if let Some((rule, text)) = reason.split_once(": ")
-        && step.verdict == Some(Verdict::Blocked)
-        && rule
-            .strip_prefix("rule ")
-            .is_some_and(|it| it.parse::<u32>().is_ok())
+fn reword(sources: Sources<'_>, step: &StepSummary, reason: &str) -> String {
+    if let Some(rule) = denied_by(sources, step)
+        && let Some(text) = reason.strip_prefix(&format!("{rule}: "))
     {
         return text.to_owned();
     }
@@ -300,13 +297,23 @@ fn done(sources: Sources<'_>, step: &StepSummary) -> Described {
 }
 
 fn denied(sources: Sources<'_>, step: &StepSummary) -> Described {
-    let policy = verdict(sources, step).and_then(|it| it.denied_by.first());
-    let rule = policy.map_or_else(|| "policy".to_owned(), |it| name_rule(it));
+    let rule = denied_by(sources, step).unwrap_or_else(|| "policy".to_owned());
     let text = format!("Denied by {rule}");
     Described::new(Outcome::Denied, text, policy_reasons(sources, step))
 }
 
-/// Names a policy as its author knows it. A project file's rules and budgets compile to IDs such as `rule-2.1`.
+/// Names the rule, budget or policy that denied a call, as its author knows it.
+fn denied_by(sources: Sources<'_>, step: &StepSummary) -> Option<String> {
+    let denial = verdict(sources, step).filter(|it| it.verdict == Verdict::Blocked)?;
+    let cause = denial.causes.iter().find_map(|it| match &it.budget {
+        Some(name) => Some(format!("the budget {}", sanitize_text(name))),
+        None if it.code == CauseCode::RuleDenies => Some(format!("rule {}", it.rule?)),
+        None => None,
+    });
+    cause.or_else(|| denial.denied_by.first().map(|it| name_rule(it)))
+}
+
+/// Names a policy by its ID. Before rules version 5, only IDs such as `rule-2.1` identified a rule or a budget.
 fn name_rule(id: &str) -> String {
     let is_number = |it: &str| it.parse::<u32>().is_ok();
     let (stem, part) = id.split_once('.').unwrap_or((id, ""));
@@ -497,7 +504,7 @@ fn describe_missing_votes(approval: &OpenApproval) -> String {
         match eligible {
             Eligible::Principal(id) if has_voted(id) || is_excluded(id) => {}
             Eligible::Principal(id) => names.push(id.to_string()),
-            Eligible::Grant(grant) => match grant.strip_prefix("team.") {
+            Eligible::Grant(grant) => match grant.strip_prefix(contracts::principal::TEAM_GRANT) {
                 Some(team) => names.push(format!("team {}", sanitize_text(team))),
                 None => is_open = true,
             },

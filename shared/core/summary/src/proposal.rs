@@ -6,6 +6,7 @@
 use contracts::{
     manifest::{ActionDefinition, Effect},
     template::{self, Template},
+    wording::words,
 };
 use serde_json::Value;
 
@@ -256,20 +257,6 @@ fn is_plain(name: &str) -> bool {
 
 fn is_listed(word: &str, list: &str) -> bool {
     list.split(' ').any(|it| it == word)
-}
-
-/// Splits a name in camel case or snake case, a path or a sentence into lowercase words.
-pub fn words(name: &str) -> Vec<String> {
-    let mut spaced = String::new();
-    let mut follows_lower = false;
-    for c in name.chars() {
-        if c.is_uppercase() && follows_lower {
-            spaced.push(' ');
-        }
-        follows_lower = c.is_lowercase();
-        spaced.push(if c.is_alphanumeric() { c } else { ' ' });
-    }
-    spaced.split_whitespace().map(str::to_lowercase).collect()
 }
 
 pub(crate) fn capitalize(text: &str) -> String {

@@ -127,6 +127,20 @@ impl Providers {
         })
     }
 
+    /// Returns the teams that the providers of a workspace map groups to.
+    pub fn teams(&self, name: &contracts::ids::WorkspaceId) -> std::collections::BTreeSet<String> {
+        let all = self.current();
+        let providers = all.iter().map(|it| &it.provider);
+        let mappings = providers
+            .filter(|it| it.workspace.constant.as_ref() == Some(name) || it.workspace.allows(name))
+            .filter_map(|it| it.grants.as_ref());
+        let grants = mappings.flat_map(|it| it.values.values().flatten());
+        grants
+            .filter_map(|it| it.strip_prefix(contracts::principal::TEAM_GRANT))
+            .map(str::to_owned)
+            .collect()
+    }
+
     /// Loads the file, which must exist.
     pub fn load(path: &Path, public_url: Option<&str>) -> Result<Self, ProvidersError> {
         let mcp_url = public_url.map(|url| format!("{}/mcp", url.trim_end_matches('/')));

@@ -2,7 +2,9 @@
 
 use std::{error::Error, process::ExitCode, time::Duration};
 
-use contracts::{plan::Finding, problem::Code, wording::sanitize_text};
+use contracts::{
+    operations::skill::LOWERING_REASON_PATH, plan::Finding, problem::Code, wording::sanitize_text,
+};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
@@ -100,6 +102,11 @@ impl Failure {
         matches!(self, Self::Rejected(rejection) if rejection.code == code.as_str())
     }
 
+    /// Returns true if the server rejected an installation because it lowers an effect or a risk.
+    pub fn is_lowering(&self) -> bool {
+        matches!(self, Self::Rejected(rejection) if rejection.findings.iter().any(|it| it.path == LOWERING_REASON_PATH))
+    }
+
     /// Returns the error message, followed by the messages of its causes.
     pub fn chain(&self) -> String {
         let mut text = self.to_string();
@@ -147,7 +154,8 @@ impl ApiRejection {
         // Skip a finding about the whole input, such as a missing signature, if `detail` already contains its
         // message.
         let is_in_detail = |finding: &Finding| {
-            finding.path.is_empty() && self.detail.contains(finding.message.as_str())
+            ["", LOWERING_REASON_PATH].contains(&finding.path.as_str())
+                && self.detail.contains(finding.message.as_str())
         };
         let remaining = self.findings.iter().filter(|it| !is_in_detail(it));
         lines.extend(format_findings(remaining).map(|line| format!("  {line}")));

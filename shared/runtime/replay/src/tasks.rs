@@ -325,6 +325,8 @@ fn check_facts(task: &Task, verdict: &TaskCitation) -> Result<(), Mismatch> {
     // A verdict cites a standing approval only if it relies on it.
     expected.standing.take_if(|_| found.standing.is_none());
     expected.call = found.call;
+    // They come from the catalog, and are checked with the verdict.
+    expected.teams.clone_from(&found.teams);
     if expected == *found {
         return Ok(());
     }

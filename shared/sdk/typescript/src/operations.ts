@@ -193,6 +193,8 @@ export interface ActionSummary {
   /** Present if the action runs in its caller, which must use `call.authorize`. */
   runsInCaller?: boolean;
   skillKey: string;
+  /** The kind of each input that selects what a call acts on, by JSON pointer. */
+  targets?: Record<string, string>;
   /** The name to use in a draft, such as `support.refunds/refund`. */
   uses: string;
   version: string;
@@ -973,6 +975,8 @@ export type WaitingFor =
   "connection" | "caller";
 
 export interface CallAuthorizeOutput {
+  /** If `pending`: the deciding reason, if the call waits for approval. */
+  approvalReason?: string;
   /** If `allowed`: the number of this attempt. It exceeds 1 after an interruption or a retry. */
   attempt?: number;
   /**
@@ -1734,6 +1738,25 @@ export interface Occurrence {
 /** Who advances an execution from one stage to the next. */
 export type Start = "auto" | "manual";
 
+/** The kinds of causes. The first three name the deciding rule. */
+export type CauseCode =
+  "rule_allows" | "rule_asks" | "rule_denies" | "other_caller" | "argument_mismatch" | "other_target" |
+  "amount_exceeded" | "amount_unknown" | "other_currency" | "limit_exceeded" | "budget_exceeded";
+
+/** A rule or budget that decided a call, or the condition that kept an earlier `allow` from matching. */
+export interface VerdictCause {
+  /** The name of the argument. Its value is never included. */
+  argument?: string;
+  budget?: string;
+  code: CauseCode;
+  /** What the rule or budget requires, such as `up to 50 EUR`. */
+  expected?: string;
+  /** The rule's position at the time of the call, starting at 1. */
+  rule?: number;
+  /** Identifies the rule by its content, wherever it is in the list. */
+  ruleId?: string;
+}
+
 /** The account with which a step runs. */
 export interface UsedConnection {
   /** The account's unique name at the tool, if the tool states it. */
@@ -1830,6 +1853,8 @@ export interface StepSummary {
    * describe the current run, or the earlier run that completed the step.
    */
   blockedAt?: string;
+  /** What rules and budgets contributed to the verdict, as codes with values. */
+  causes?: VerdictCause[];
   /** Present if the step is a completed read, which has no side effects. */
   completedRead?: boolean;
   /** Present if the end user's confirmation replaces an approval. */
@@ -2036,6 +2061,8 @@ export interface ExecutionGetOutput {
    * sentence, most urgent first.
    */
   explanation?: Explained[];
+  /** Present if the execution waits for a draft, but no external planner is connected. */
+  lacksPlanner?: boolean;
   /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
   position?: string;
   /** True if secrets were replaced by `[MASKED SECRET]`. */
@@ -2697,6 +2724,8 @@ export interface GetOutput {
    * sentence, most urgent first.
    */
   explanation?: Explained[];
+  /** Present if the execution waits for a draft, but no external planner is connected. */
+  lacksPlanner?: boolean;
   /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
   position?: string;
   /** True if secrets were replaced by `[MASKED SECRET]`. */
@@ -3008,6 +3037,42 @@ export interface Limit {
   per: Window;
 }
 
+/** How the values of a visible input are parsed and normalized. */
+export type ValueType =
+  "string" | "integer" | "boolean" | "number" | "path" | "url" | "email" | "account" | "command" | "sql";
+
+/** An input that policies read as `context.inputs.<name>`, without a change to any manifest. */
+export interface VisibleInput {
+  /** For the type `path`: the folders that a symbolic link must not lead out of, by skill or action. */
+  allowed?: Record<string, string[]>;
+  /**
+   * For the type `path`: the directory that the tool resolves relative paths against. Without it, a relative path is
+   * unreadable.
+   */
+  base?: string;
+  /**
+   * JSON pointers into a step's inputs, by `skill.key` or `skill.key/action`. The segment `*` matches every item of a
+   * list.
+   */
+  from: Record<string, string[]>;
+  /**
+   * Like `from`, for a call's other targets of the same kind. Policy is also evaluated with each of them in this
+   * input's place.
+   */
+  others?: Record<string, string[]>;
+  /** For the type `path`: the folders that a symbolic link must not lead into, by skill or action. */
+  restricted?: Record<string, string[]>;
+  type: ValueType;
+}
+
+/** The fields that an edit replaces in a bundle. An input or a budget that both have must have the same definition. */
+export interface PendingEdit {
+  limits?: Record<string, Limit>;
+  policies?: Record<string, string>;
+  trial?: string[];
+  visible?: Record<string, VisibleInput>;
+}
+
 /** The highest risk tier that can be approved in Slack. */
 export type SlackMaxRisk = "none" | "low" | "medium" | "high";
 
@@ -3070,24 +3135,6 @@ export interface Trust {
   publishers?: TrustedPublisher[];
 }
 
-/** How the values of a visible input are parsed and normalized. */
-export type ValueType = "string" | "integer" | "boolean" | "number" | "path" | "url" | "email" | "account" | "command";
-
-/** An input that policies read as `context.inputs.<name>`, without a change to any manifest. */
-export interface VisibleInput {
-  /**
-   * For the type `path`: the directory that the tool resolves relative paths against. Without it, a relative path is
-   * unreadable.
-   */
-  base?: string;
-  /**
-   * JSON pointers into a step's inputs, by `skill.key` or `skill.key/action`. The segment `*` matches every item of a
-   * list.
-   */
-  from: Record<string, string[]>;
-  type: ValueType;
-}
-
 /** A policy bundle. Its ID is the SHA-256 digest of its canonical JSON. */
 export interface Bundle {
   /**
@@ -3108,6 +3155,14 @@ export interface Bundle {
   labels?: Record<string, string[]>;
   /** Budgets: counts and sums over a time window. Policies read them as `context.limits.<name>`. */
   limits?: Record<string, Limit>;
+  /** An edit that is not fully applied yet. A call gets the stricter of its verdict and this bundle's. */
+  pending?: PendingEdit;
+  /**
+   * Where the paths in rules are on the hosts that run the tools: `.` for the project, `~` for the home directory, and
+   * each folder that is behind a symbolic link. Like `trust`, they belong to a control plane, and not to a project
+   * file.
+   */
+  places?: Record<string, string[]>;
   /** Cedar policies, keyed by file name. */
   policies?: Record<string, string>;
   /** What a project file manages in this workspace. Policies cannot read it. */
@@ -3364,13 +3419,22 @@ export type RuleAccess = "reads" | "writes";
 /** The value of an input that is visible to policies. */
 export type InputValue = boolean | number | string;
 
+export type SqlAccess = "read" | "write";
+
 export interface RuleTests {
+  /**
+   * `true` leaves this argument free. Otherwise, a condition on one recipient, path or account covers the call's
+   * others.
+   */
+  any?: boolean;
   /** A URL or an email address in one of these domains, or in a subdomain. */
   domain?: string | string[];
   /** The largest number that matches. */
   max?: number;
   /** The smallest number that matches, such as 5 or 0.25. The argument may also be a string that contains a number. */
   min?: number;
+  /** `read` matches one SQL statement that only reads, and `write` matches all other text. */
+  sql?: SqlAccess;
   startsWith?: string | string[];
   /** A path that is one of these folders, or inside one. */
   under?: string | string[];
@@ -3394,6 +3458,8 @@ export interface Rule {
   approvers?: string | string[];
   /** Requires approval. */
   ask?: string | string[];
+  /** The project's channels from which the call comes. */
+  channel?: string | string[];
   deny?: string | string[];
   /** For `allow`: `20 per hour`, `500 EUR per day` or `5 per month per agent`. Further calls do not match. */
   limit?: ScalarText;
@@ -3403,7 +3469,7 @@ export interface Rule {
   quorum?: number;
   /** The explanation that agents and approvers see. */
   reason?: string;
-  /** The end users that the agent acts for. */
+  /** The people or teams who make the call, or whom its agent acts for. */
   user?: string | string[];
   /** Conditions by argument. `body.country` is a nested argument. */
   when?: Record<string, RuleCondition>;
@@ -3488,6 +3554,8 @@ export interface Ruling {
 /** The policy verdict for one step. */
 export interface StepVerdict {
   approval?: ApprovalRule;
+  /** What rules and budgets contributed. Like `reasons`, they only explain the verdict. */
+  causes?: VerdictCause[];
   /** Present if the step must wait, and policy accepts the end user's answer as well as an approval. */
   confirmable?: ConfirmationChannel;
   /** Present if the end user's confirmation replaces the approval that policy requires. */
@@ -3691,6 +3759,8 @@ export interface PrincipalListInput {
 }
 
 export interface PrincipalListOutput {
+  /** The names in the grants `team.<name>` that identity providers give their users, who are not listed. */
+  groups?: string[];
   items: PrincipalSummary[];
   nextCursor?: string;
   /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
@@ -4075,6 +4145,8 @@ export interface SkillInstallInput {
 
 export interface VerificationIssue {
   code: string;
+  /** Whether the manifest lowers an effect or a risk, which requires a `loweringReason`. */
+  isLowering?: boolean;
   message: string;
 }
 

@@ -2,6 +2,7 @@
 //!
 //! * [`install`]: creates the JetStream streams; [`storage`]: the options of the archive and the continuous backup
 //! * [`broker`], [`users`]: connection settings, and the broker's users and passwords
+//! * [`principals_file`]: edits the principals file
 //! * [`cluster`]: sets up production hosts
 //! * [`log`]: opens the event log for reading
 //! * [`backup`]: backup and restore; [`erasure`]: selects and erases executions and tasks
@@ -18,5 +19,6 @@ pub mod install;
 pub mod keys;
 pub mod log;
 pub mod manifest;
+pub mod principals_file;
 pub mod storage;
 pub mod users;

@@ -10,10 +10,14 @@ use contracts::{
     ids::{PrincipalId, SkillKey, SkillVersion},
     manifest::SkillManifest,
     notice::{NoticeRule, Trigger},
-    operations::{principal::TokenOutput, skill::SkillStatus},
+    operations::{
+        principal::{ChangeInput, TokenOutput},
+        skill::SkillStatus,
+    },
     position::Positions,
+    principal::PrincipalSource,
     problem::Code,
-    registry::OperationName,
+    registry::{OperationName, Role},
 };
 use rules::people::roles_of;
 use serde::Deserialize;
@@ -28,6 +32,9 @@ pub trait Host {
 
     /// Receives the token of a new principal, which cannot be retrieved later, or `None` for a revoked one.
     fn save_token(&self, id: &PrincipalId, token: Option<&str>) -> Result<(), Failure>;
+
+    /// Replaces the roles of someone in the principals file.
+    fn set_roles(&self, id: &PrincipalId, roles: &BTreeSet<Role>) -> Result<(), Failure>;
 
     fn warn(&self, text: &str);
 }
@@ -44,11 +51,19 @@ pub struct Applier<'a, H> {
     pub position: &'a mut Option<Positions>,
 }
 
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Direction {
+    Withdraw,
+    Add,
+}
+
 impl<H: Host> Applier<'_, H> {
     pub async fn run(mut self) -> Result<(), Failure> {
         // A missing key must be reported before anything changes.
         let installations = self.signed_manifests()?;
         self.remove().await?;
+        // The policy records which roles the file has added, so it must never list fewer than their holders have.
+        self.change_roles(Direction::Withdraw).await?;
         self.set_notifications().await?;
         if self.plan.bundle != self.workspace.bundle {
             let based_on = Some(self.workspace.version);
@@ -70,6 +85,7 @@ impl<H: Host> Applier<'_, H> {
         self.disable_other_versions().await?;
         self.cancel_stranded().await?;
         self.set_principals().await?;
+        self.change_roles(Direction::Add).await?;
         self.set_schedules().await
     }
 
@@ -146,7 +162,7 @@ impl<H: Host> Applier<'_, H> {
         for id in plan.earlier.principals.difference(&plan.record.principals) {
             if workspace
                 .principal(id.as_str())
-                .is_none_or(|it| it.revoked_at.is_none())
+                .is_none_or(|it| it.revoked_at.is_none() && it.source == PrincipalSource::Api)
             {
                 let input = json!({ "principalId": id, "reason": reason });
                 ignore_missing(
@@ -183,7 +199,7 @@ impl<H: Host> Applier<'_, H> {
         {
             // The log shows a reason only for an installation that lowers a risk. The server decides whether a
             // second administrator must confirm it.
-            Err(Failure::Rejected(rejection)) if rejection.describe().contains("--lower") => {
+            Err(failure) if failure.is_lowering() => {
                 let reason = format!("set in {FILE_NAME}");
                 calls::request_install(self.admin, manifest, digest, Some(reason)).await
             }
@@ -238,15 +254,12 @@ impl<H: Host> Applier<'_, H> {
     async fn set_principals(&mut self) -> Result<(), Failure> {
         let people = &self.plan.people;
         for (id, account) in &people.managed {
-            let existing = self
-                .workspace
-                .principal(id.as_str())
-                .filter(|it| it.revoked_at.is_none());
+            let existing = self.workspace.active(id.as_str());
             let grants = account.grants_after(existing.map_or(&BTreeSet::new(), |it| &it.grants));
             match existing {
                 _ if people.roster.revoked.contains(id) => {
                     self.host.warn(&format!(
-                        "`{id}` stays revoked: remove the name from the file"
+                        "`{id}` stays revoked: remove the name from the file; once that is applied, you can list it again"
                     ));
                 }
                 None => {
@@ -263,6 +276,43 @@ impl<H: Host> Applier<'_, H> {
                         .await?;
                 }
                 Some(_) => {}
+            }
+        }
+        Ok(())
+    }
+
+    /// Changes the roles of the team members and linked users whom the file does not manage.
+    async fn change_roles(&mut self, direction: Direction) -> Result<(), Failure> {
+        for (id, wanted) in &self.plan.people.changed_roles {
+            let Some(person) = self.workspace.active(id.as_str()) else {
+                unreachable!("only an active person has roles")
+            };
+            let current = roles_of(person);
+            let kept = &current & wanted;
+            let (before, after) = match direction {
+                Direction::Withdraw => (&current, &kept),
+                Direction::Add => (&kept, wanted),
+            };
+            if before == after {
+                continue;
+            }
+            if person.source == PrincipalSource::File {
+                self.host.set_roles(id, after)?;
+            } else if *id == self.admin.principal {
+                self.host.warn(&format!("you cannot change your own roles: another user administrator must give `{id}` the roles {}", json!(wanted)));
+            } else {
+                let input = ChangeInput {
+                    principal_id: id.clone(),
+                    roles: Some(after.iter().copied().collect()),
+                    grants: None,
+                    based_on: if *before == current {
+                        person.version
+                    } else {
+                        None
+                    },
+                };
+                self.send(self.admin, OperationName::PrincipalChange, &json!(input))
+                    .await?;
             }
         }
         Ok(())

@@ -127,6 +127,8 @@ fn write_to(directory: &Path, bundle: &Bundle) -> std::io::Result<()> {
         hook,
         project,
         console,
+        places,
+        pending,
     } = bundle;
     let settings = Settings {
         schema,
@@ -144,6 +146,8 @@ fn write_to(directory: &Path, bundle: &Bundle) -> std::io::Result<()> {
         hook: hook.as_ref(),
         project: project.as_ref(),
         console: console.as_ref(),
+        places,
+        pending: pending.as_deref(),
     };
     let text = serde_json::to_string_pretty(&settings)?;
     write(SETTINGS_FILE, &(text + "\n"))
@@ -181,6 +185,10 @@ struct Settings<'a> {
     project: Option<&'a Map<String, Value>>,
     #[serde(skip_serializing_if = "Option::is_none")]
     console: Option<&'a Map<String, Value>>,
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    places: &'a paths::folders::Places,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pending: Option<&'a contracts::bundle::PendingEdit>,
 }
 
 pub fn read(path: &Path) -> Result<Bundle, Failure> {

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use contracts::{
     bundle::Bundle,
-    ids::ExecutionId,
+    ids::{ExecutionId, PrincipalId},
     operations::{policy::MESSAGE_CHARS_MAX, skill::SkillStatus},
     plan::Verdict,
     truncate,
@@ -23,6 +23,7 @@ use serde_json::json;
 use crate::{
     file::Rule,
     loaded::Project,
+    people::SUSPENDED_GRANT,
     plan::{Plan, declared_record},
     record::Record,
     workspace::Workspace,
@@ -274,6 +275,60 @@ fn rule_changes(old: &[Rule], new: &[Rule]) -> Vec<String> {
     lines
 }
 
+/// Returns whether a rule's limit is replaced by one for the same tools that counts differently.
+fn restarts_a_total(old: &Bundle, new: &Bundle) -> bool {
+    let added = || {
+        new.limits
+            .iter()
+            .filter(|it| !old.limits.contains_key(it.0))
+    };
+    let mut removed = old
+        .limits
+        .iter()
+        .filter(|it| !new.limits.contains_key(it.0));
+    removed.any(|(_, earlier)| added().any(|(_, it)| it.of == earlier.of && it.per != earlier.per))
+}
+
+fn roster_changes(project: &Project, plan: &Plan, workspace: &Workspace) -> Vec<Change> {
+    let people = &plan.people;
+    let current = |id: &PrincipalId| workspace.active(id.as_str()).map(roles_of);
+    let describe = |id, roles| format!("~ the roles of {id}: {}", json!(roles));
+    let mut changes = Vec::new();
+    for (id, account) in people
+        .managed
+        .iter()
+        .filter(|it| !people.roster.revoked.contains(it.0))
+    {
+        if plan.earlier.principals.contains(id) && current(id).as_ref() != Some(&account.roles) {
+            // Reverting an edit that was never confirmed needs no confirmation either.
+            let is_suspended = workspace
+                .active(id.as_str())
+                .is_some_and(|it| it.grants.contains(SUSPENDED_GRANT));
+            changes.push(Change {
+                text: describe(id, &account.roles),
+                needs_confirmation: !(is_suspended && plan.earlier.has_rules_of(&project.file)),
+            });
+        }
+        if workspace
+            .principal(id.as_str())
+            .is_some_and(|it| it.revoked_at.is_some())
+        {
+            changes.push(Change::confirmed(format!(
+                "! {id} was removed, and is added again with a new token"
+            )));
+        }
+    }
+    for (id, roles) in &people.changed_roles {
+        changes.push(Change {
+            text: describe(id, roles),
+            needs_confirmation: current(id).is_none_or(|it| !roles.is_subset(&it)),
+        });
+    }
+    let leaving = people.leaving(workspace, &plan.earlier).into_iter();
+    changes.extend(leaving.map(|it| Change::confirmed(format!("! {} loses all access", it.id))));
+    changes
+}
+
 /// Hand-written policies can read facts that no sample covers, so any change to them may loosen something.
 fn written_changes(project: &Project, active: &Bundle, earlier: &Record) -> Vec<String> {
     let current: BTreeMap<_, _> = settings(active).into_iter().collect();
@@ -307,28 +362,13 @@ pub(crate) fn all(
 ) -> Vec<Change> {
     let mut changes = declared(project, workspace);
     changes.extend(pinned_changes(project, subject, plan, workspace));
-    for (id, account) in plan
-        .people
-        .managed
-        .iter()
-        .filter(|it| !plan.people.roster.revoked.contains(it.0))
-    {
-        let existing = workspace
-            .principal(id.as_str())
-            .filter(|it| it.revoked_at.is_none());
-        if plan.earlier.principals.contains(id)
-            && existing.is_none_or(|it| roles_of(it) != account.roles)
-        {
-            changes.push(Change::confirmed(format!(
-                "~ the roles of {id}: {}",
-                json!(account.roles)
-            )));
-        }
-    }
-    for id in plan.earlier.principals.difference(&plan.record.principals) {
-        changes.push(Change::confirmed(format!("! {id} loses all access")));
-    }
+    changes.extend(roster_changes(project, plan, workspace));
     let old = &workspace.bundle;
+    if old.pending.is_some() && changes.is_empty() {
+        changes.push(Change::listed(
+            "- the restrictions of an edit that was never completed".to_owned(),
+        ));
+    }
     if settings(old) == settings(&plan.bundle) {
         return changes;
     }
@@ -342,6 +382,12 @@ pub(crate) fn all(
             "! trial mode starts for {scope}: calls below high risk run without approval"
         )));
     }
+    if restarts_a_total(old, &plan.bundle) {
+        changes.push(Change::confirmed(
+            "! a limit with another period starts at zero, and does not count the earlier calls"
+                .to_owned(),
+        ));
+    }
     for (name, limit) in &old.limits {
         let new = plan.bundle.limits.get(name);
         if new.is_some_and(|it| {
@@ -352,11 +398,14 @@ pub(crate) fn all(
             )));
         }
     }
-    changes.extend(
-        looser_calls(subject, workspace)
-            .into_iter()
-            .map(Change::confirmed),
-    );
+    // The same rules need no confirmation after an upgrade, although they compile differently.
+    if !(plan.earlier.is_outdated() && plan.earlier.has_rules_of(&project.file)) {
+        changes.extend(
+            looser_calls(project, subject, workspace)
+                .into_iter()
+                .map(Change::confirmed),
+        );
+    }
     if changes.is_empty() {
         changes.push(Change::listed("~ the generated policy".to_owned()));
     }
@@ -439,8 +488,8 @@ fn pinned_changes(
 }
 
 /// Describes the calls to installed tools that become automatic, possible, or approvable by more people.
-fn looser_calls(subject: &Subject<'_>, workspace: &Workspace) -> Vec<String> {
-    let Ok(old) = Engine::load(&workspace.bundle) else {
+fn looser_calls(project: &Project, subject: &Subject<'_>, workspace: &Workspace) -> Vec<String> {
+    let Ok(old) = Engine::load(&crate::places::assumed(project, &workspace.bundle)) else {
         return vec!["! the active policy is invalid, so it cannot be compared".to_owned()];
     };
     let old = Survey::new(&old, is_protection);
@@ -459,10 +508,7 @@ fn looser_calls(subject: &Subject<'_>, workspace: &Workspace) -> Vec<String> {
     for tool in tools.filter(|it| installed.contains(it.name().as_str())) {
         let looser = new.looser_than(&old, tool);
         if !looser.is_complete {
-            lines.push(format!(
-                "! {} has too many combinations of conditions to compare",
-                tool.name()
-            ));
+            lines.push(format!("! the rules for {} may be looser", tool.name()));
         }
         for row in subject.rows(tool, &looser.all) {
             let kind = if row.verdict == Verdict::Autonomous {

@@ -22,7 +22,10 @@ use rules::people::is_from_provider;
 
 use crate::{
     file::{Origin, ProjectFile, Rule, Tool},
-    people::Account,
+    people::{
+        Account,
+        mentions::{Mention, Mentions, Section},
+    },
     source::Problem,
     variables,
 };
@@ -150,32 +153,19 @@ pub(crate) fn validate(file: &ProjectFile) -> Vec<Problem> {
 }
 
 /// Adds each channel's principal and guest, and lets its linked users submit requests.
-pub(crate) fn add_accounts(
-    file: &ProjectFile,
-    accounts: &mut BTreeMap<PrincipalId, (String, Account)>,
-) {
+pub(crate) fn add_accounts(file: &ProjectFile, accounts: &mut Mentions) {
     for (name, channel) in &file.channels {
         let at = format!("/channels/{name}");
         for id in channel.users.values() {
-            let new = || {
-                (
-                    format!("{at}/users"),
-                    Account::new(ActorType::User, [].into()),
-                )
-            };
-            let (_, user) = accounts.entry(id.clone()).or_insert_with(new);
+            let new = || Mention::of_user(Section::ChatLink, format!("{at}/users"));
+            let user = &mut accounts.entry(id.clone()).or_insert_with(new).account;
             if !user.roles.contains(&Role::Submitter) {
                 user.roles.insert(Role::Agent);
             }
         }
         if let Some(id) = &channel.guest {
-            accounts.insert(
-                id.clone(),
-                (
-                    format!("{at}/guest"),
-                    Account::new(ActorType::Agent, [Role::Agent].into()),
-                ),
-            );
+            let guest = Account::new(ActorType::Agent, [Role::Agent].into());
+            accounts.insert(id.clone(), Mention::own(format!("{at}/guest"), guest));
         }
         let mut own = Account::new(ActorType::Service, [Role::Agent, Role::AgentHost].into());
         own.grants.push(Grant::PolicyRead);
@@ -185,7 +175,10 @@ pub(crate) fn add_accounts(
         if channel.commands.iter().any(|it| it.execution.is_some()) {
             own.grants.push(Grant::ExecutionSignal);
         }
-        accounts.insert(settings::principal(name), (format!("{at}/kind"), own));
+        accounts.insert(
+            settings::principal(name),
+            Mention::own(format!("{at}/kind"), own),
+        );
     }
 }
 

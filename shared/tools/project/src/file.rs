@@ -26,10 +26,13 @@ pub struct ProjectFile {
     /// The first rule that matches a call decides. The default policy decides all other calls.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub rules: Vec<Rule>,
-    /// The members of each team. They can approve calls.
+    /// Calls with their expected verdicts, which `controlplane check` verifies.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub examples: Vec<Example>,
+    /// The members of each team: people, or `group:NAME` for a group of the identity provider.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub teams: BTreeMap<String, Vec<PrincipalId>>,
-    /// The roles of each person. The default is `approver`.
+    /// The people that the file adds, each with their roles. The default is `approver`.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub people: BTreeMap<PrincipalId, Option<Several<Role>>>,
     /// The agents that get their own token.
@@ -199,4 +202,24 @@ pub struct Schedule {
     /// The arguments of the call, or the parameters of the playbook.
     #[serde(default, skip_serializing_if = "Map::is_empty")]
     pub with: Map<String, Value>,
+}
+
+/// A call that is evaluated, but not run.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub struct Example {
+    /// The tool, such as `files/write_file`.
+    pub call: String,
+    /// The arguments. Those that no rule reads can be omitted.
+    #[serde(default, skip_serializing_if = "Map::is_empty")]
+    pub with: Map<String, Value>,
+    /// The person who makes the call, or whom its agent acts for.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub user: Option<PrincipalId>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub agent: Option<PrincipalId>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub channel: Option<ChannelName>,
+    #[schemars(required)]
+    pub expect: Option<contracts::rule::Decision>,
 }

@@ -2,6 +2,7 @@
 //! signed skills, a policy bundle, principals, notification rules and schedules.
 //!
 //! * [`file`]: the file's format; [`source`]: its text, and errors with line numbers; `variables`: `${…}`
+//! * `spelling`: numbers and empty values in rules; [`examples`]: evaluates a call without running it
 //! * [`lock`]: the pinned tools; [`loaded`]: both files together
 //! * [`tools`]: from a tool's entry to its manifests and its server
 //! * `rules`: the policies of the file, which the crate `rules` compiles; [`people`]: users, agents and teams
@@ -9,6 +10,7 @@
 //! * [`workspace`]: the current state of a workspace; [`record`]: what the file manages in it
 //! * [`plan`]: the wanted state; [`changes`]: how it differs; [`report`]: what it decides for each tool
 //! * [`apply`]: makes the changes; [`suggest`]: proposes rules from past approvals
+//! * [`restrictions`]: the part of an edit that cannot wait; [`places`]: where relative paths start
 //! * [`clients`]: creates a file from an MCP client's configuration; [`export`]: from a workspace
 //! * [`bundle_directory`]: a policy bundle as files
 
@@ -17,15 +19,19 @@ pub mod bundle_directory;
 pub mod changes;
 pub mod channels;
 pub mod clients;
+pub mod examples;
 pub mod export;
 pub mod file;
 pub mod loaded;
 pub mod lock;
 pub mod people;
+pub mod places;
 pub mod plan;
 pub mod record;
+pub mod restrictions;
 mod rules;
 pub mod source;
+mod spelling;
 pub mod suggest;
 pub mod tools;
 mod variables;

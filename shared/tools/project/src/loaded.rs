@@ -23,13 +23,15 @@ pub struct Project {
     pub lock: Lock,
     /// The content of the directory that `cedar` specifies.
     pub cedar: Bundle,
+    /// The conditions without a value. An `allow` that has one matches nothing.
+    pub empty_values: Vec<Problem>,
 }
 
 impl Project {
     /// Reads the files, and checks everything that depends on neither the servers nor a workspace.
     pub fn load(path: &Path) -> Result<Self, Failure> {
         let source = Source::read(path)?;
-        let mut file = source.parse()?;
+        let (mut file, empty_values) = source.parse()?;
         crate::channels::add_implied(&mut file).map_err(|it| source.failure(&[it]))?;
         let directory = path.with_file_name(".");
         let root = directory.canonicalize();
@@ -47,20 +49,36 @@ impl Project {
             source,
             file,
             root,
+            empty_values,
         };
         let entries = project.entries().filter_map(|it| it.validate().err());
+        let is_unfinished = |problem: &Problem| {
+            problem
+                .rule()
+                .and_then(|it| project.file.rules.get(it))
+                .is_some_and(crate::file::Rule::is_unfinished)
+        };
         let problems: Vec<_> = entries
             .chain(crate::channels::validate(&project.file))
-            .chain(rules::compile::validate(
-                &project.file.rules,
-                &project.file.budgets,
-            ))
+            .chain(
+                rules::compile::validate(&project.file.rules, &project.file.budgets)
+                    .into_iter()
+                    .filter(|it| !is_unfinished(it)),
+            )
             .collect();
         if problems.is_empty() {
             Ok(project)
         } else {
             Err(project.source.failure(&problems))
         }
+    }
+
+    /// Fails if a rule has an empty value.
+    pub fn require_values(&self) -> Result<(), Failure> {
+        if self.empty_values.is_empty() {
+            return Ok(());
+        }
+        Err(self.source.failure(&self.empty_values))
     }
 
     pub fn file_name(&self) -> String {

@@ -28,6 +28,7 @@ use crate::{
     file::ProjectFile,
     loaded::Project,
     people::People,
+    places,
     record::{Record, RecordedTool},
     source::{Problem, alternatives},
     tools::{review::Protection, skills::Skills},
@@ -69,7 +70,11 @@ impl Plan {
         crate::channels::commands::check(&project.file, &skills, &tools, workspace)
             .map_err(|it| vec![it])?;
         let people = People::of(&project.file, workspace, &earlier)?;
-        let compiled = crate::rules::compile(project, &skills, &people.roster, workspace.location)?;
+        let (compiled, problems) =
+            crate::rules::compile(project, &skills, &people.roster, (workspace, &earlier));
+        if !problems.is_empty() {
+            return Err(problems);
+        }
         let schedules = collect(
             project
                 .file
@@ -78,13 +83,14 @@ impl Plan {
                 .map(|id| schedule(project, id, &skills)),
         )?;
         let mut record = record(project, &tools, &people);
-        let bundle = merge(project, &compiled, &workspace.bundle, &earlier, &mut record)?;
-        let engine = offline::diagnostics::load(&bundle).map_err(|findings| {
-            findings
-                .iter()
-                .map(|it| locate(it, &bundle, &compiled))
-                .collect::<Vec<_>>()
-        })?;
+        let bundle = merge(project, &compiled, workspace, &earlier, &mut record)?;
+        let engine =
+            offline::diagnostics::load(&places::assumed(project, &bundle)).map_err(|findings| {
+                findings
+                    .iter()
+                    .map(|it| locate(it, &bundle, &compiled))
+                    .collect::<Vec<_>>()
+            })?;
         let subject = report::Subject {
             rules: &project.file.rules,
             written: &project.cedar.policies,
@@ -97,6 +103,7 @@ impl Plan {
         let report = report::review(&subject)?;
         let secrets = project.entries().flat_map(|it| it.literal_secrets());
         let warnings = secrets
+            .chain(people.warnings.clone())
             .chain(compiled.warnings.clone())
             .chain(report.bypasses)
             .chain(crate::channels::commands::reply_warning(&project.file))
@@ -104,6 +111,7 @@ impl Plan {
         let mut plan = Self {
             warnings: warnings
                 .chain(report.warnings)
+                .chain(places::warning(&bundle))
                 .chain(tool_warnings(project, &tools, &skills))
                 .collect(),
             rows: report.rows,
@@ -119,25 +127,33 @@ impl Plan {
         plan.changes = changes::all(project, &subject, &plan, workspace);
         let mut ineffective = report.ineffective;
         ineffective.extend(compiled.ineffective.clone());
-        // A `deny` that is added in an emergency must take effect, even though it shadows other rules.
+        plan.with_ineffective(project, ineffective)
+    }
+
+    /// Fails for a new rule without effect. A `deny` that is added in an emergency may shadow earlier ones.
+    fn with_ineffective(
+        mut self,
+        project: &Project,
+        ineffective: BTreeMap<usize, Problem>,
+    ) -> Result<Self, Vec<Problem>> {
         let is_unchanged = |index: &usize| {
             project
                 .file
                 .rules
                 .get(*index)
-                .is_some_and(|it| plan.earlier.declared.rules.contains(it))
+                .is_some_and(|it| self.earlier.declared.rules.contains(it))
         };
-        let is_tolerated = !plan.needs_confirmation() && ineffective.keys().all(is_unchanged);
-        plan.ineffective = ineffective.into_values().collect();
-        if !plan.ineffective.is_empty() && !is_tolerated {
-            return Err(plan.ineffective);
+        let is_tolerated = ineffective.keys().all(is_unchanged);
+        self.ineffective = ineffective.into_values().collect();
+        if !self.ineffective.is_empty() && !is_tolerated {
+            return Err(self.ineffective);
         }
-        plan.warnings.extend(
-            plan.ineffective
+        self.warnings.extend(
+            self.ineffective
                 .iter()
                 .map(|it| project.source.describe(it)),
         );
-        Ok(plan)
+        Ok(self)
     }
 
     pub fn protection(&self) -> Vec<Protection> {
@@ -194,7 +210,10 @@ pub(crate) fn known_skills(
     earlier: &Record,
 ) -> Vec<Skill> {
     let mut known: BTreeMap<SkillKey, Skill> = BTreeMap::new();
-    for (entry, skills) in project.entries().zip(tools.values()) {
+    for (entry, skills) in project
+        .entries()
+        .filter_map(|it| Some((it, tools.get(it.name)?)))
+    {
         for manifest in &skills.manifests {
             let actions = actions_of(manifest);
             if let Some(key) = actions.first().map(|it| it.tool.skill.clone()) {
@@ -228,7 +247,7 @@ fn actions_of(manifest: &SkillManifest) -> Vec<Action> {
             "uses": format!("{}/{name}", skill.key), "skillKey": skill.key, "version": skill.version, "action": name,
             "input": action.input, "output": action.output, "effect": action.effect, "risk": action.risk,
             "labels": action.labels, "description": action.description, "visible": action.visible.keys().collect::<Vec<_>>(),
-            "moneyInputs": action.amount.as_ref().map(MoneyInput::list),
+            "targets": action.targets, "moneyInputs": action.amount.as_ref().map(MoneyInput::list),
         });
         let listed = serde_json::from_value(listed).ok()?;
         let tool = Tool {
@@ -317,6 +336,7 @@ fn record(project: &Project, tools: &BTreeMap<SkillKey, Skills>, people: &People
     Record {
         tools: tools.collect(),
         principals: people.managed.keys().cloned().collect(),
+        added_roles: people.added_roles.clone(),
         file: Some(project.file_name()).filter(|it| it != crate::FILE_NAME),
         ..declared_record(&project.file)
     }
@@ -332,6 +352,7 @@ pub(crate) fn declared_record(file: &ProjectFile) -> Record {
             notifications: BTreeMap::new(),
             schedules: BTreeMap::new(),
             channels: BTreeMap::new(),
+            examples: Vec::new(),
             ..file.clone()
         },
         notifications: notifications
@@ -345,39 +366,56 @@ pub(crate) fn declared_record(file: &ProjectFile) -> Record {
             .iter()
             .map(|(name, it)| (name.clone(), facts_digest(it)))
             .collect(),
+        is_portable: true,
         ..Record::default()
     }
+}
+
+/// Returns the active bundle with the policies and settings that were generated from the file.
+pub(crate) fn with_generated(
+    project: &Project,
+    compiled: &Compiled,
+    active: &Bundle,
+    earlier: &Record,
+) -> serde_json::Value {
+    let mut merged = json!(active);
+    reset(&mut merged, &earlier.generated);
+    // A workspace has one list of rules.
+    if !project.file.rules.is_empty() {
+        ConsoleRules::of(active).remove_from(&mut merged);
+    }
+    for (at, value) in settings(&compiled.bundle) {
+        set(&mut merged, &at, Some(value));
+    }
+    merged
 }
 
 /// Replaces the parts of the active bundle that the file manages, and notes the new ones in `record`.
 fn merge(
     project: &Project,
     compiled: &Compiled,
-    active: &Bundle,
+    workspace: &Workspace,
     earlier: &Record,
     record: &mut Record,
 ) -> Result<Bundle, Vec<Problem>> {
-    let mut merged = json!(active);
-    reset(
-        &mut merged,
-        earlier.generated.iter().chain(&earlier.written),
-    );
-    // A workspace has one list of rules.
-    if !project.file.rules.is_empty() {
-        ConsoleRules::of(active).remove_from(&mut merged);
-    }
-    let written = written_bundle(project);
-    for (part, pointers) in [
-        (&written, &mut record.written),
-        (&compiled.bundle, &mut record.generated),
-    ] {
-        for (at, value) in settings(part) {
+    let mut merged = with_generated(project, compiled, &workspace.bundle, earlier);
+    record.generated = settings(&compiled.bundle)
+        .into_iter()
+        .map(|it| it.0)
+        .collect();
+    reset(&mut merged, earlier.written.difference(&record.generated));
+    for (at, value) in settings(&written_bundle(project)) {
+        if !record.generated.contains(&at) {
             set(&mut merged, &at, Some(value));
-            pointers.insert(at);
         }
+        record.written.insert(at);
     }
     let mut bundle: Bundle = serde_json::from_value(merged)
         .map_err(|error| vec![Problem::new("/cedar", error.to_string())])?;
+    bundle.pending = None;
+    if workspace.location == Location::Local {
+        bundle.places = places::here(project, &bundle);
+    }
     admit_approvers(&mut bundle, &project.file.rules);
     bundle.project = record.to_fields();
     Ok(bundle)

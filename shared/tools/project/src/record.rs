@@ -11,7 +11,7 @@ use contracts::{
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 
-use crate::file::ProjectFile;
+use crate::file::{ProjectFile, Rule};
 
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
@@ -31,6 +31,11 @@ pub struct Record {
     pub generated: BTreeSet<String>,
     /// The JSON pointers to the parts that come from the Cedar directory.
     pub written: BTreeSet<String>,
+    /// See [`People::added_roles`](crate::people::People::added_roles).
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub added_roles: BTreeMap<PrincipalId, BTreeSet<contracts::registry::Role>>,
+    /// False if a release before 0.4.0 compiled the rules, with the paths of its machine.
+    pub is_portable: bool,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -47,6 +52,25 @@ impl Record {
         record
             .and_then(|it| serde_json::from_value(it).ok())
             .unwrap_or_default()
+    }
+
+    pub(crate) fn is_outdated(&self) -> bool {
+        !self.is_portable && !self.generated.is_empty()
+    }
+
+    /// Returns whether the sections that compile to policies are unchanged. Earlier releases ignored an empty value.
+    pub(crate) fn has_rules_of(&self, file: &ProjectFile) -> bool {
+        let old = &self.declared;
+        let is_same = |(old, new): (&Rule, &Rule)| {
+            old == new
+                || (self.is_outdated()
+                    && new.is_unfinished()
+                    && old.allow == new.allow
+                    && old.limit.is_none())
+        };
+        old.rules.len() == file.rules.len()
+            && old.rules.iter().zip(&file.rules).all(is_same)
+            && (&old.budgets, &old.trial, &old.teams) == (&file.budgets, &file.trial, &file.teams)
     }
 
     pub fn to_fields(&self) -> Option<Map<String, Value>> {

@@ -3,14 +3,14 @@
 //! * `paths`: resolves the paths in its rules
 //! * `protection`: the policies that protect the project's own files
 
-mod paths;
+pub(crate) mod paths;
 mod protection;
 
 use std::collections::BTreeSet;
 
 use contracts::bundle::ALL_TOOLS;
 use rules::{
-    compile::{Compiled, Compiler, Context, Location},
+    compile::{Compiled, Compiler, Context},
     ownership::PROJECT_FILE,
     people::Roster,
     scope::{Scope, Skill},
@@ -21,29 +21,38 @@ use crate::{
     FILE_NAME,
     file::{ProjectFile, Trial},
     loaded::Project,
+    record::Record,
     source::Problem,
+    workspace::Workspace,
 };
 
+/// Also returns the errors. The rules and budgets that have one are omitted.
 pub(crate) fn compile(
     project: &Project,
     skills: &[Skill],
     people: &Roster,
-    location: Location,
-) -> Result<Compiled, Vec<Problem>> {
+    (workspace, earlier): (&Workspace, &Record),
+) -> (Compiled, Vec<Problem>) {
     let context = Context {
         skills,
         people,
-        location,
+        location: workspace.location,
         paths: project,
     };
     let heading = format!("Generated from {FILE_NAME}. Edit that file instead.");
     let mut compiler = Compiler::new(context, &heading);
+    compiler.keep_totals(
+        &workspace.bundle,
+        &earlier.declared.rules,
+        &project.file.rules,
+    );
     let mut problems = compiler.add_rules(&project.file.rules);
     for (name, budget) in &project.file.budgets {
         problems.extend(compiler.add_budget(name, budget).err());
     }
     Protections {
         project,
+        active: &workspace.bundle,
         compiler: &mut compiler,
     }
     .add_all();
@@ -52,11 +61,7 @@ pub(crate) fn compile(
         Ok(trial) => output.bundle.trial = trial,
         Err(message) => problems.push(Problem::new("/trial", message)),
     }
-    if problems.is_empty() {
-        Ok(output)
-    } else {
-        Err(problems)
-    }
+    (output, problems)
 }
 
 fn trial(file: &ProjectFile, skills: &[Skill]) -> Result<BTreeSet<String>, String> {

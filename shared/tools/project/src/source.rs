@@ -41,7 +41,12 @@ impl Source {
         })
     }
 
-    pub fn parse(&self) -> Result<ProjectFile, Failure> {
+    pub fn digest(&self) -> contracts::canonical::Digest {
+        contracts::canonical::Digest::of(self.text.as_bytes())
+    }
+
+    /// Also returns the empty values in rules, which do not keep a project from starting.
+    pub fn parse(&self) -> Result<(ProjectFile, Vec<Problem>), Failure> {
         let shown = self.path.display();
         let document = file::decode(self.text.as_bytes(), Path::new(crate::FILE_NAME))
             .map_err(|error| self.syntax_failure(&error.to_string()))?;
@@ -55,14 +60,17 @@ impl Source {
         if let Some(sections) = value.as_object_mut() {
             sections.retain(|_, it| !it.is_null());
         }
-        parse_with_schema(&ProjectFile::schema(), &value).map_err(|findings| {
-            let problems = findings.into_iter().map(|it| {
-                let name = pointer::tokens(&it.path).collect::<Vec<_>>().join(".");
-                let message = format!("`{name}`: {}", it.message);
-                Problem::new(it.path, message)
-            });
-            self.failure(&problems.collect::<Vec<_>>())
-        })
+        let empty = crate::spelling::normalize(&mut value);
+        parse_with_schema(&ProjectFile::schema(), &value)
+            .map(|it| (it, empty))
+            .map_err(|findings| {
+                let problems = findings.into_iter().map(|it| {
+                    let name = pointer::tokens(&it.path).collect::<Vec<_>>().join(".");
+                    let message = format!("`{name}`: {}", it.message);
+                    Problem::new(it.path, message)
+                });
+                self.failure(&problems.collect::<Vec<_>>())
+            })
     }
 
     /// Adds the line of a repeated key, which the parser does not report.

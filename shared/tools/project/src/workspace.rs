@@ -1,5 +1,7 @@
 //! The current state of a workspace, as far as a project file can describe it.
 
+use std::collections::BTreeSet;
+
 use client::{
     api::Api,
     calls::{self, if_permitted},
@@ -13,7 +15,7 @@ use contracts::{
         action::ActionSummary,
         approval::{self, ApprovalSummary},
         bounds::LIMIT_MAX,
-        principal::PrincipalSummary,
+        principal::{self, PrincipalSummary},
         schedule::ScheduleSummary,
         skill::SkillSummary,
     },
@@ -38,6 +40,8 @@ pub struct Workspace {
     /// Each of these is absent if the caller may not read it.
     pub principals: Option<Vec<PrincipalSummary>>,
     pub schedules: Option<Vec<ScheduleSummary>>,
+    /// The teams that identity providers map groups to.
+    pub groups: Option<BTreeSet<String>>,
     /// The first page of pending approvals.
     pub approvals: Vec<ApprovalSummary>,
 }
@@ -73,6 +77,7 @@ impl Workspace {
             skills: Vec::new(),
             principals: Some(principals.collect()),
             schedules: Some(Vec::new()),
+            groups: None,
             approvals: Vec::new(),
         }
     }
@@ -99,7 +104,12 @@ impl Workspace {
         let pending = json!({ "all": true, "limit": LIMIT_MAX });
         let pending: Option<approval::ListOutput> =
             if_permitted(api.call(OperationName::ApprovalList, &pending).await)?;
+        let first_page: Option<principal::ListOutput> = if_permitted(
+            api.call(OperationName::PrincipalList, &json!({ "limit": 1 }))
+                .await,
+        )?;
         Ok(Self {
+            groups: first_page.map(|it| it.groups.unwrap_or_default()),
             approvals: pending.map(|it| it.items).unwrap_or_default(),
             location,
             bundle,
@@ -109,6 +119,11 @@ impl Workspace {
             principals: if_permitted(calls::principals(api, true).await)?,
             schedules: if_permitted(calls::all_items(api, OperationName::ScheduleList, all).await)?,
         })
+    }
+
+    /// Returns a principal that is not revoked.
+    pub fn active(&self, id: &str) -> Option<&PrincipalSummary> {
+        self.principal(id).filter(|it| it.revoked_at.is_none())
     }
 
     pub fn principal(&self, id: &str) -> Option<&PrincipalSummary> {

@@ -21,15 +21,23 @@ mod channels;
 mod clients;
 #[path = "project/console.rs"]
 mod console;
+#[path = "project/edits.rs"]
+mod edits;
 #[path = "project/errors.rs"]
 mod errors;
 #[path = "project/first_match.rs"]
 mod first_match;
 #[path = "project/kit.rs"]
 mod kit;
+#[path = "project/meaning.rs"]
+mod meaning;
+#[path = "project/office.rs"]
+mod office;
 #[path = "project/payments.rs"]
 mod payments;
 #[path = "project/proposals.rs"]
 mod proposals;
+#[path = "project/roster.rs"]
+mod roster;
 #[path = "project/targets.rs"]
 mod targets;

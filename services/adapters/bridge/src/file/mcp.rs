@@ -103,6 +103,9 @@ pub struct Process {
     /// The working directory. Defaults to the bridge's working directory.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub directory: Option<PathBuf>,
+    /// The absolute directory at which the relative paths in rules start.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub project: Option<PathBuf>,
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub environment: BTreeMap<String, Setting>,
     /// The variable that receives each user's own API key.

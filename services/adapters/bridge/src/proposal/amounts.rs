@@ -12,12 +12,12 @@ use contracts::{
     wording::NO_CURRENCY,
 };
 use serde_json::Value;
-use skills::shape::Shape;
-
-use super::{
-    named_currency,
+use skills::{
+    shape::Shape,
     words::{has_any, is_listed, words},
 };
+
+use super::named_currency;
 
 /// The maximum nesting of the main amount, and the maximum number of schemas inspected for other money fields.
 const MAIN_DEPTH_MAX: usize = 3;

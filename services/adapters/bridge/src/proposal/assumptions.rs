@@ -10,13 +10,16 @@ use contracts::{
     task::ASSUMED_READ,
 };
 use serde_json::Value;
+use skills::{
+    meaning::{Meaning, search::Input},
+    words::{has_any, words},
+};
 
 use super::{
     DiscoveredActions, Note,
     classification::{classify, is_secret_name},
     purpose::Purpose,
-    targets::{self, Input, meaning::Meaning, propose_targets},
-    words::{has_any, words},
+    targets::{self, propose_targets},
 };
 
 /// Words in the names of inputs that can turn a read into a write.

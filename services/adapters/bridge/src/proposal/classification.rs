@@ -2,15 +2,13 @@
 //! and whether a read can send data to an external party. A reviewer confirms the results before signing.
 
 use contracts::manifest::{ActionDefinition, DeclaredRisk, Effect, OPEN_WORLD};
-use skills::shape::Shape;
-
-use super::{
-    amounts,
-    purpose::Purpose,
-    targets::propose_targets,
-    vocabulary::{DELETING_VERBS, SECRET_FIELDS, is_locator},
+use skills::{
+    meaning::{SECRET_FIELDS, is_locator},
+    shape::Shape,
     words::{has_any, is_listed, summary, words},
 };
+
+use super::{amounts, purpose::Purpose, targets::propose_targets, vocabulary::DELETING_VERBS};
 
 /// Words that indicate a payment even without an amount: a refund without one refunds everything.
 const PAYMENT_WORDS: &str =

@@ -4,9 +4,10 @@ use std::collections::BTreeSet;
 
 use contracts::currency::known_code;
 use serde_json::Value;
-use skills::shape::Shape;
-
-use super::words::{has_any, words};
+use skills::{
+    shape::Shape,
+    words::{has_any, words},
+};
 
 /// Codes that are more likely to be words in a name.
 const WORDS: [&str; 6] = ["all", "top", "cup", "try", "pen", "mad"];

@@ -4,11 +4,9 @@ use contracts::{
     manifest::{ActionDefinition, Effect},
     task::{DELETES, PURCHASE},
 };
+use skills::words::{has_any, is_listed, summary, words};
 
-use super::{
-    vocabulary::DELETING_VERBS,
-    words::{has_any, is_listed, summary, words},
-};
+use super::vocabulary::DELETING_VERBS;
 
 const READING: &str = "get list search searches find read fetch fetches show view describe retrieve lookup look browse \
                        inspect count check display query queries preview calculate";

@@ -3,41 +3,32 @@
 //! A call whose targets are all trusted runs without approval, so a write must have every target marked or none. A read
 //! changes nothing, so only what can carry data to another party is marked.
 
-pub(super) mod meaning;
-
 use contracts::{
     manifest::{ActionDefinition, DeclaredRisk, Effect},
-    pointer::join,
     task::FieldKinds,
 };
-use skills::{shape::Shape, verify::TARGETS_MAX};
-
-use self::meaning::{ENDS, Meaning};
-use super::{
-    purpose::Purpose,
+use skills::{
+    meaning::{
+        ENDS, Meaning,
+        search::{DEPTH_MAX, Input, inputs_to_depth},
+    },
+    shape::Shape,
+    verify::TARGETS_MAX,
     words::{has_any, words},
 };
 
-/// Limits on the search, because schemas can be recursive.
-const DEPTH_MAX: usize = 6;
-const VISITS_MAX: usize = 4096;
+use super::purpose::Purpose;
 
 /// The inputs that a read sends to the URL beside them.
 const REQUEST_PARTS: &str = "header body data payload json form cookie param parameter query path auth \
                              authorization token agent referer script";
-
-/// A string, a number or a list of them, or an object whose fields are not inspected.
-pub(super) struct Input {
-    pub pointer: String,
-    pub meaning: Meaning,
-}
 
 /// Returns the targets of an action, or `None` if they cannot be determined or the action is a read without any.
 pub fn propose_targets(name: &str, action: &ActionDefinition) -> Option<FieldKinds> {
     let purpose = Purpose::of(name, action);
     // Fewer levels give fewer targets, because an object at the last level is marked as a whole.
     for depth in (1..=DEPTH_MAX).rev() {
-        let Some(inputs) = inputs_to_depth(action, depth) else {
+        let Some(inputs) = inputs_to_depth(&action.input, depth) else {
             continue;
         };
         let targets = if action.effect == Effect::Read {
@@ -71,7 +62,7 @@ pub fn update_targets(name: &str, action: &mut ActionDefinition, earlier: &Actio
 
 /// Returns `None` if there are too many inputs to inspect.
 pub(super) fn inputs(action: &ActionDefinition) -> Option<Vec<Input>> {
-    inputs_to_depth(action, DEPTH_MAX)
+    inputs_to_depth(&action.input, DEPTH_MAX)
 }
 
 fn of_read(inputs: &[Input]) -> Option<FieldKinds> {
@@ -136,38 +127,4 @@ fn mark(inputs: &[Input], kind: impl Fn(&Input) -> Option<&'static str>) -> Fiel
         Some((input.pointer.clone(), kind))
     };
     inputs.iter().filter_map(entry).collect()
-}
-
-fn inputs_to_depth(action: &ActionDefinition, depth: usize) -> Option<Vec<Input>> {
-    let mut search = Search::default();
-    search.visit_fields(&Shape::of(&action.input), "", "", depth);
-    (search.visits <= VISITS_MAX).then_some(search.found)
-}
-
-#[derive(Default)]
-struct Search {
-    found: Vec<Input>,
-    visits: usize,
-}
-
-impl Search {
-    fn visit_fields(&mut self, object: &Shape<'_>, at: &str, parent: &str, depth: usize) {
-        for (name, field) in object.fields() {
-            self.visits += 1;
-            if self.visits > VISITS_MAX {
-                return;
-            }
-            let pointer = join(at, name);
-            let (value, lists) = field.innermost_items();
-            let is_map = value.entries().is_some();
-            // A value that can also be a string is marked itself. As an object, it then has an unknown origin.
-            let is_object = !value.fields().is_empty() && !value.types().contains(&"string");
-            if is_object && !is_map && depth > 1 {
-                self.visit_fields(&value, &(pointer + &"/*".repeat(lists)), name, depth - 1);
-            } else {
-                let meaning = Meaning::of(parent, name, &field);
-                self.found.push(Input { pointer, meaning });
-            }
-        }
-    }
 }

@@ -31,6 +31,7 @@ impl Faulty {
         let calls = directory.path().join("calls");
         let command = ["sh", &script(), calls.to_str().unwrap()];
         let server = McpServer::Process(Process {
+            project: None,
             command: command.map(str::to_owned).into(),
             directory: None,
             personal: bridge::file::Personal::default(),

@@ -9,21 +9,12 @@ use contracts::{
         intent,
     },
     plan::{Status, Verdict},
-    wording::NO_PLANNER,
 };
 
 use crate::channel::Channel;
 
 pub const NOT_UNDERSTOOD: &str =
     "the message matches no command or playbook, and no drafter is running";
-
-pub fn lacks_planner(found: &GetOutput) -> bool {
-    found
-        .explanation
-        .iter()
-        .flatten()
-        .any(|it| it.text.ends_with(NO_PLANNER))
-}
 
 /// Returns a status and its message, or `None` if the event is outdated or needs no message.
 pub fn describe(
@@ -75,7 +66,7 @@ pub fn describe(
     if record.status != Status::Completed {
         return event
             .is_terminal()
-            .then(|| unsuccessful(channel, record, &request));
+            .then(|| unsuccessful(channel, found, &request));
     }
     // A person needs no second message after a result that concludes the plan.
     let last = steps
@@ -87,11 +78,11 @@ pub fn describe(
         .then(|| ("done", format!("{request} is done.")))
 }
 
-fn unsuccessful(
-    channel: &Channel,
-    record: &ExecutionRecord,
-    request: &str,
-) -> (&'static str, String) {
+fn unsuccessful(channel: &Channel, found: &GetOutput, request: &str) -> (&'static str, String) {
+    let record = &found.execution;
+    // A channel cancels only the messages that nobody can plan.
+    let decided_by = found.summary.as_ref().and_then(|it| it.decided_by.as_ref());
+    let is_not_understood = decided_by == Some(&channel.api.principal);
     let (replies, work): (Vec<_>, Vec<_>) =
         record.steps.iter().flatten().partition(|it| is_reply(it));
     let finding = record
@@ -103,7 +94,7 @@ fn unsuccessful(
     let reason = finding.or_else(|| record.failure.as_ref()?.message.as_deref());
     if work.iter().all(|it| it.attempts == 0) {
         let text = match reason {
-            Some(reason) if reason.contains(NOT_UNDERSTOOD) => {
+            _ if is_not_understood => {
                 format!("{request} was not understood. {}", channel.help(false))
             }
             Some(reason) if is_confidential(channel, record) => {

@@ -37,9 +37,6 @@ export function parseManifest(text: string): Manifest {
   return manifest as Manifest;
 }
 
-/** The server has no separate code for a lowered effect or risk, but its message names the CLI option. */
-export const isLowering = ({ message }: { message: string }) => message.includes('`skill install --lower');
-
 /** Removes the CLI instructions from a verification issue. */
 export const describeIssue = ({ message }: { message: string }) =>
   message

@@ -31,8 +31,9 @@ export interface RuleFields {
   currency: string;
   conditions: ConditionRow[];
   agents: string;
-  /** The form has no field for the end users, but keeps them. */
+  /** The form has no fields for users and channels, but keeps them. */
   users: string[];
+  channels: string[];
   limitKind: '' | 'calls' | 'money';
   limit: string;
   limitCurrency: string;
@@ -59,6 +60,7 @@ export function fieldsOf(rule: Rule): RuleFields {
     ),
     agents: listOf(rule.agent).join(', '),
     users: listOf(rule.user),
+    channels: listOf(rule.channel),
     limitKind: limit ? (limit.money ? 'money' : 'calls') : '',
     limit: limit?.money ? decimalText(limit.money) : (limit?.number ?? ''),
     limitCurrency: limit?.money?.currency ?? currency,
@@ -86,6 +88,7 @@ export function ruleOf(fields: RuleFields): Rule {
   if (fields.conditions.length > 0) rule.when = conditionsOf(fields.conditions);
   if (splitList(fields.agents).length > 0) rule.agent = splitList(fields.agents);
   if (fields.users.length > 0) rule.user = fields.users;
+  if (fields.channels.length > 0) rule.channel = fields.channels;
   if (decision === 'allow' && fields.limitKind) {
     const max =
       fields.limitKind === 'money'
@@ -122,7 +125,8 @@ function conditionsOf(rows: ConditionRow[]): NonNullable<Rule['when']> {
   const byArgument = new Map<string, ConditionRow[]>();
   for (const row of rows) {
     const argument = row.argument.trim();
-    if (!argument || !row.value.trim()) throw invalid('Enter an argument and a value for each condition.');
+    const hasValue = row.operator === 'any' || row.value.trim();
+    if (!argument || !hasValue) throw invalid('Enter an argument and a value for each condition.');
     byArgument.set(argument, [...(byArgument.get(argument) ?? []), row]);
   }
   const conditions = [...byArgument].map(([argument, own]) => {
@@ -136,6 +140,12 @@ function conditionsOf(rows: ConditionRow[]): NonNullable<Rule['when']> {
     }
     const [operator = 'is', ...others] = operators;
     if (others.length > 0) throw invalid(`Use one kind of comparison for \`${argument}\`.`);
+    if (operator === 'any') return [argument, { any: true }];
+    if (operator === 'sql') {
+      const sql = own.map((it) => it.value.trim().toLowerCase()).join();
+      if (sql !== 'read' && sql !== 'write') throw invalid('Enter `read` or `write` as the kind of SQL.');
+      return [argument, { sql }];
+    }
     return [
       argument,
       operator === 'is' ? own.map(scalarOf) : { [operator]: own.map((it) => it.value.trim()) },

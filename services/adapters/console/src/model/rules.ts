@@ -19,6 +19,8 @@ export const OPERATORS = {
   startsWith: 'starts with',
   min: 'is at least',
   max: 'is at most',
+  sql: 'is SQL of the kind',
+  any: 'can be anything',
 };
 export type Operator = keyof typeof OPERATORS;
 
@@ -108,11 +110,13 @@ export function ruleSentence(rule: Rule): Sentence {
   if (amount) parts.push(text(` ${amount.comparison} `), money(amount.money));
   const conditions = testsOf(rule).map(({ argument, operator, values }) => [
     value(argument),
-    text(` ${OPERATORS[operator]} `),
-    ...anyOf(values),
+    ...(operator === 'any'
+      ? [text(` ${OPERATORS.any}`)]
+      : [text(` ${OPERATORS[operator]} `), ...anyOf(values)]),
   ]);
   if (rule.agent) conditions.push([text('the agent is '), ...anyOf(listOf(rule.agent))]);
-  if (rule.user) conditions.push([text('the end user is '), ...anyOf(listOf(rule.user))]);
+  if (rule.user) conditions.push([text('the user is '), ...anyOf(listOf(rule.user))]);
+  if (rule.channel) conditions.push([text('the channel is '), ...anyOf(listOf(rule.channel))]);
   if (conditions.length > 0) parts.push(text(' when '), ...joined(conditions, 'and'));
   const limit = limitOf(rule);
   if (limit) {
@@ -120,6 +124,7 @@ export function ruleSentence(rule: Rule): Sentence {
     const period = ` per ${limit.period}${limit.isPerAgent ? ' per agent' : ''}`;
     parts.push(text(', at most '), limit.money ? money(limit.money) : calls, text(period));
   }
+  if (rule.amount === '') parts.push(text(' (no effect: a value is empty)'));
   return { text: parts.map((part) => part.text).join(''), parts };
 }
 

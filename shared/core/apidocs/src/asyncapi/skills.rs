@@ -233,6 +233,11 @@ fn call_headers() -> Vec<Header> {
             "Whether the signed manifest declares the action as a read.",
         ),
         optional_header(
+            contracts::path_bounds::HEADER,
+            json!({ "type": "string" }),
+            "The folders that rules name for this action, as JSON, so that a worker can check symbolic links.",
+        ),
+        optional_header(
             "Cp-Requester",
             json!({ "type": "string" }),
             "The requester as JSON: `principal`, `user`, `connectionId` and `session`. Calls may share state only if \

@@ -75,6 +75,8 @@ message! {
         mcp: McpListing,
         /// The inputs that contain money. Present if the action declares an amount.
         money_inputs: Vec<MoneyInput>,
+        /// The kind of each input that selects what a call acts on, by JSON pointer.
+        targets: crate::task::FieldKinds,
     }
 
     /// An input that contains an amount of money. In a pointer, `*` selects every item of an array.

@@ -94,6 +94,8 @@ message! {
         is_held: bool,
         /// If `pending`: what the execution is waiting for.
         waiting_for: Vec<WaitingFor>,
+        /// If `pending`: the deciding reason, if the call waits for approval.
+        approval_reason: String,
         /// If `completed`: present if this `callId` has already run and reported the output.
         has_run: bool,
         /// If `allowed`: present if the tool may run only with the end user's confirmation. Without it, report the error

@@ -384,6 +384,8 @@ message! {
         /// A human-readable explanation of what the execution is waiting for and how to unblock it. Contains at
         /// least one sentence, most urgent first.
         explanation: Vec<Explained>,
+        /// Present if the execution waits for a draft, but no external planner is connected.
+        lacks_planner: bool,
         position: Positions,
     }
 

@@ -143,6 +143,8 @@ message! {
         items: Vec<PrincipalSummary>,
         total: u64,
     }, optional {
+        /// The names in the grants `team.<name>` that identity providers give their users, who are not listed.
+        groups: BTreeSet<String>,
         next_cursor: String,
         position: Positions,
     }

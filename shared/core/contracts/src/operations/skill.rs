@@ -13,6 +13,9 @@ use crate::{
     time::Timestamp,
 };
 
+/// The path of a finding about an installation that lowers an effect or a risk.
+pub const LOWERING_REASON_PATH: &str = "/loweringReason";
+
 message! {
     /// `controlPlane.skill.install`: Verifies a signed manifest and installs the skill if it is trusted.
     input InstallInput {

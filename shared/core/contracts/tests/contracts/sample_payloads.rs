@@ -497,6 +497,7 @@ fn plans(event: EventName) -> Value {
                 "confirmation": "prompt",
                 "confirmable": "host",
                 "deniedBy": ["rule-2"],
+                "causes": [{ "code": "rule_denies", "rule": 2, "ruleId": "5f1c0a9e77b2" }],
                 "policyVersion": digest(&bundle()),
                 "engineVersion": "cedar-4.14.1",
                 "judgedAt": AT,

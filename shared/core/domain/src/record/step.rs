@@ -33,6 +33,9 @@ fn summarize_planned_step(
         verdict: verdict.map(|verdict| verdict.verdict),
         tier: verdict.map(|verdict| verdict.tier),
         reasons: verdict.map(|verdict| verdict.reasons.clone()),
+        causes: verdict
+            .map(|it| it.causes.clone())
+            .filter(|it| !it.is_empty()),
         trial: verdict
             .and_then(|verdict| verdict.waived.as_ref())
             .map(|_| true),

@@ -8,8 +8,9 @@ use contracts::{
     ids::Fingerprint,
     time::Timestamp,
 };
+use paths::requested;
 
-use super::{Task, call::Call, folders, sites::Address, values};
+use super::{Task, call::Call, sites::Address, values};
 
 /// The number of values that a task remembers.
 const ATTEMPTED_MAX: usize = 4096;
@@ -61,7 +62,7 @@ impl Task {
             if call.targets.is_some() && value.is_url() {
                 found.extend(Address::parse(text).map(|it| values::loose(&it.site)));
             } else if call.targets.is_some() && value.kind.base() == "path" {
-                found.extend(folders::enclosing(text).map(values::loose));
+                found.extend(requested::enclosing(text).map(values::loose));
             }
         }
         if call.targets.is_some() {

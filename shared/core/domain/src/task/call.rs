@@ -257,6 +257,7 @@ impl Task {
             id: call.task_id,
             version: self.version(),
             end_user: opened.and_then(|it| it.end_user.clone()),
+            teams: BTreeSet::new(),
             reads,
             expires_at,
             has_ended,

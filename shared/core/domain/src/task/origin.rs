@@ -6,11 +6,12 @@ use contracts::{
     ids::Fingerprint,
     task::{DataLabel, Derivation, IgnoredSource, InputOrigin, Origin, TaskCall},
 };
+use paths::requested;
 
 use super::{
     Task,
     call::{Call, SensitiveValue},
-    folders, request_text,
+    request_text,
     sites::{self, Address},
     values,
 };
@@ -85,7 +86,7 @@ impl Task {
 
     fn names_folder_of(&self, value: &SensitiveValue, path: &str) -> bool {
         let path = values::normalize(&value.kind, path);
-        folders::enclosing(&path).any(|folder| {
+        requested::enclosing(&path).any(|folder| {
             self.is_requested(folder, |it| {
                 request_text::contains_folder(it, &value.kind, folder)
             })
@@ -94,7 +95,7 @@ impl Task {
 
     fn has_chosen(&self, call: &Call, value: &SensitiveValue, path: &str) -> bool {
         self.chosen.contains(&values::exact(&value.kind, path))
-            || (call.is_literal && !self.is_influenced(call) && folders::is_ordinary(path))
+            || (call.is_literal && !self.is_influenced(call) && requested::is_ordinary(path))
     }
 
     fn names_site_of(&self, call: &Call, value: &SensitiveValue, url: &str) -> bool {

@@ -1,9 +1,9 @@
 //! Finds a sensitive value in a message of the user.
 
 use contracts::{ids::ValueKind, truncate};
+use paths::requested;
 
 use super::{
-    folders,
     values::normalize,
     words::{
         QUOTES, grouped_numbers, ibans, is_closing, is_opening, mail_addresses, trim, web_urls,
@@ -49,7 +49,7 @@ pub(super) fn contains_folder(request: &str, kind: &ValueKind, folder: &str) -> 
             && name == folder
             && matches!(noun, "folder" | "directory")
     });
-    let with_separator = format!("{folder}{}", folders::separator(folder));
+    let with_separator = format!("{folder}{}", requested::separator(folder));
     is_described
         || contains_path(request, kind, folder)
         || contains_path(request, kind, &with_separator)

@@ -7,11 +7,11 @@ use contracts::{
     ids::Fingerprint,
     task::{ApprovedScope, ScopeKind, ScopedInput},
 };
+use paths::requested;
 
 use super::{
     Task,
     call::{Call, SensitiveValue},
-    folders,
     sites::Address,
     values,
 };
@@ -19,7 +19,7 @@ use super::{
 /// Returns the folder, site or recipient that a vote on this value can be extended to.
 pub fn name(kind: ScopeKind, input: &str, text: &str) -> Option<String> {
     match kind {
-        ScopeKind::Folder => folders::approvable(input, text).map(str::to_owned),
+        ScopeKind::Folder => requested::approvable(input, text).map(str::to_owned),
         ScopeKind::Site => Address::parse(text).map(|it| it.site),
         ScopeKind::Recipient => Some(text.to_ascii_lowercase()),
     }
@@ -102,7 +102,7 @@ fn is_within(value: &SensitiveValue, scope: &ApprovedScope) -> bool {
     let text = value.text.as_deref().unwrap_or_default();
     let is_approved = |name: &str| scope.within.contains(&fingerprint(value, name));
     match kind_of(value).filter(|it| *it == scope.kind) {
-        Some(ScopeKind::Folder) => folders::enclosing(text).any(is_approved),
+        Some(ScopeKind::Folder) => requested::enclosing(text).any(is_approved),
         Some(kind) => name(kind, &value.at, text).is_some_and(|it| is_approved(&it)),
         None => false,
     }

@@ -205,6 +205,7 @@ fn verification(verified: bool) -> VerificationResult {
     let issue = VerificationIssue {
         code: "SIGNATURE_INVALID".to_owned(),
         message: "it is not".to_owned(),
+        is_lowering: false,
     };
     VerificationResult {
         report: VerificationReport {

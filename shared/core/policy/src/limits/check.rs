@@ -13,13 +13,16 @@ use super::{BUILT_IN_KEYS, window};
 use crate::{bundle_error::BundleError, dependencies::InputFact, overlay::context::cedar_type};
 
 /// Maximum number of limits in a bundle. Each limit that covers a step is read and written before the step starts.
-const LIMITS_MAX: usize = 32;
+pub(crate) const LIMITS_MAX: usize = 32;
+
+/// The same for a bundle with rules, in which a step reads [only some of them](crate::ordered::limits).
+const LIMITS_WITH_RULES_MAX: usize = 256;
 
 /// Generates the Cedar types for inputs and limits.
 pub(crate) fn schema(bundle: &Bundle) -> String {
     let mut schema = "type Inputs = {\n".to_owned();
     for (name, input) in &bundle.visible {
-        schema.extend(["  ", name, "?: ", cedar_type(input.kind), ",\n"]);
+        schema.extend(["  ", name, "?: ", cedar_type(input), ",\n"]);
     }
     for (name, kind) in &bundle.inputs {
         let kind = match kind {
@@ -60,9 +63,13 @@ pub(crate) fn findings(
             );
         }
     }
-    if bundle.limits.len() > LIMITS_MAX {
+    let max = if crate::ordered::is_used_by(bundle) {
+        LIMITS_WITH_RULES_MAX
+    } else {
+        LIMITS_MAX
+    };
+    if bundle.limits.len() > max {
         let what = "limits";
-        let max = LIMITS_MAX;
         add(
             BundleError::TooManyItems { what, max },
             "/limits".to_owned(),

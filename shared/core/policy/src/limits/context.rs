@@ -12,7 +12,7 @@ use contracts::{
 
 use crate::{
     cedar_values::{RequestBuildError, amount, pair, record, string_value},
-    overlay::context::cedar_value,
+    overlay::{Overlay, context::cedar_value},
 };
 
 /// The bundle-specific facts of a step, in addition to those that every bundle sees.
@@ -24,6 +24,10 @@ pub(crate) struct BundleFacts<'a> {
     pub time: Option<LocalTime>,
     pub limits: BTreeMap<&'a str, &'a LimitStanding>,
     pub task: Option<(&'a StepFacts, &'a TaskFacts)>,
+    pub has_caller: bool,
+    pub overlay: Option<&'a Overlay>,
+    /// For a survey: the only ordered rule to evaluate.
+    pub only_rule: Option<&'a str>,
 }
 
 impl BundleFacts<'_> {
@@ -36,7 +40,8 @@ impl BundleFacts<'_> {
                 .map(|(name, value)| pair(name, input_to_cedar(value)))
                 .collect();
             for (name, value) in &self.visible {
-                inputs.push(pair(name, cedar_value(value)?));
+                let folders = self.overlay.and_then(|it| it.folders_for(name));
+                inputs.push(pair(name, cedar_value(value, folders)?));
             }
             fields.push(pair("inputs", record(inputs)?));
         }

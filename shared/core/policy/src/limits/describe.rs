@@ -97,10 +97,11 @@ fn describe_usage(
     let sum = tally.amount.as_ref().map(format_money);
     let sum = sum.map_or_else(String::new, |sum| format!(" and {sum}"));
     let steps = count(tally.count.into(), "step");
-    format!(
-        "budget `{}`{by} {when} would reach {steps}{sum}{condition}",
-        sanitize_text(name)
-    )
+    let subject = match limit.matching.iter().find_map(|id| engine.rule_number(id)) {
+        Some(number) => format!("the total for rule {number}"),
+        None => format!("budget `{}`", sanitize_text(name)),
+    };
+    format!("{subject}{by} {when} would reach {steps}{sum}{condition}")
 }
 
 /// Lists the budgets whose totals are unknown, each with the cause and a policy that depends on it.

@@ -55,6 +55,8 @@ impl Condition {
     fn of_policy(policy: &Policy) -> Option<Self> {
         let mut scope = policy.to_json().ok()?;
         let clauses = std::mem::take(scope.get_mut("conditions")?.as_array_mut()?);
+        // An `ask` rule names only `runAutonomous`, but decides both actions.
+        *scope.get_mut("action")? = json!({ "op": "All" });
         let mut operands = vec![Self::test(scope)];
         for clause in clauses {
             let body = Self::of_expression(clause.get("body")?)?;
@@ -96,8 +98,11 @@ impl Probe {
             paths.filter(|it| it.as_slice() == path).count()
         };
         let end_user = count("has", &["task", "endUser"]) + count(".", &["task", "endUser"]);
+        let end_user = end_user + count(".", &["caller"]);
         let channel = count("has", &["channel"]) + count(".", &["channel"]);
-        if context_uses(&policy) > end_user + channel + count("has", &["task"]) {
+        if context_uses(&policy)
+            > end_user + channel + count("has", &["task"]) + count("has", &["caller"])
+        {
             return None;
         }
         Some(Self {

@@ -1,7 +1,7 @@
 //! Boolean formulas over the tests whose outcome is unknown.
 //!
-//! Identical tests have the same outcome. Rules need that: each one excludes the conditions of the earlier ones, so
-//! several can deny every call together although none does alone.
+//! Identical tests have the same outcome. Rules need that, because several
+//! can deny every call together although none does alone.
 
 use contracts::canonical::Digest;
 

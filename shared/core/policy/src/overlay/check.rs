@@ -9,7 +9,6 @@ use contracts::{
 };
 use skills::verify::is_json_pointer;
 
-use super::path;
 use crate::{
     bundle_error::BundleError,
     limits::{
@@ -17,10 +16,15 @@ use crate::{
         check::{is_skill_or_action, json_pointer},
     },
     load::is_identifier,
+    ordered,
 };
 
-/// The maximum number of visible inputs. Every verdict records their values.
+/// The maximum number of visible inputs: for one tool if the bundle has rules, and otherwise in total.
+/// Every verdict records their values.
 const INPUTS_MAX: usize = 32;
+
+/// The maximum number of hosts on which a project is in different directories.
+const PLACES_MAX: usize = 256;
 
 /// The maximum number of pointers or labels for one skill or action.
 const ENTRIES_MAX: usize = 16;
@@ -29,9 +33,13 @@ const ENTRIES_MAX: usize = 16;
 const ENTRY_BYTES_MAX: usize = 200;
 
 pub(crate) fn findings(bundle: &Bundle) -> Vec<BundleFinding> {
-    if bundle.visible.len() > INPUTS_MAX {
+    let max = if ordered::is_used_by(bundle) {
+        ordered::POLICIES_MAX
+    } else {
+        INPUTS_MAX
+    };
+    if bundle.visible.len() > max {
         let what = "visible inputs";
-        let max = INPUTS_MAX;
         return vec![BundleError::TooManyItems { what, max }.finding_at("/visible")];
     }
     let mut findings = entry_findings("labels", &bundle.labels, label_error);
@@ -41,8 +49,41 @@ pub(crate) fn findings(bundle: &Bundle) -> Vec<BundleFinding> {
         findings.extend(error.map(|it| it.finding_at(&*field)));
         let from = format!("{}/from", field.trim_start_matches('/'));
         findings.extend(entry_findings(&from, &input.from, pointer_error));
+        let others = format!("{}/others", field.trim_start_matches('/'));
+        findings.extend(entry_findings(&others, &input.others, pointer_error));
+    }
+    findings.extend(crowded_tool(bundle));
+    if bundle
+        .places
+        .values()
+        .any(|it| !(1..=PLACES_MAX).contains(&it.len()))
+    {
+        let what = "places for one path, or none";
+        findings.push(
+            BundleError::TooManyItems {
+                what,
+                max: PLACES_MAX,
+            }
+            .finding_at("/places"),
+        );
     }
     findings
+}
+
+/// Finds a skill or action with more inputs than a verdict can record.
+fn crowded_tool(bundle: &Bundle) -> Option<BundleFinding> {
+    let mut counts = BTreeMap::<&String, usize>::new();
+    for tool in bundle.visible.values().flat_map(|it| it.from.keys()) {
+        *counts.entry(tool).or_default() += 1;
+    }
+    let what = "arguments with conditions for one tool";
+    counts.values().any(|it| *it > INPUTS_MAX).then(|| {
+        BundleError::TooManyItems {
+            what,
+            max: INPUTS_MAX,
+        }
+        .finding_at("/visible")
+    })
 }
 
 fn input_error(bundle: &Bundle, name: &str, input: &VisibleInput) -> Option<BundleError> {
@@ -56,7 +97,9 @@ fn input_error(bundle: &Bundle, name: &str, input: &VisibleInput) -> Option<Bund
         r#"`from` is empty: add an entry such as `"files/write_file": ["/path"]`"#
     } else if base.is_some() && input.kind != ValueType::Path {
         "`base` applies only to the type `path`"
-    } else if base.is_some_and(|it| path::normalize(it, None).is_err()) {
+    } else if !input.has_folders()
+        && base.is_some_and(|it| paths::argument::normalize(it, None).is_err())
+    {
         "`base` must be an absolute path, such as `/srv/work`"
     } else {
         return None;

@@ -3,15 +3,19 @@
 use std::iter::once;
 
 use cedar_policy::RestrictedExpression as Value;
-use contracts::visible::{NormalizedValue, ValueType};
+use contracts::visible::{NormalizedValue, ValueType, VisibleInput};
+use paths::folders::{Folders, Location};
 use url::Url;
 
 use super::{number::Micros, url::is_ip_address};
 use crate::cedar_values::{RequestBuildError, pair, record, string_value};
 
-pub(crate) const fn cedar_type(kind: ValueType) -> &'static str {
-    match kind {
-        ValueType::String | ValueType::Account => "String",
+pub(crate) fn cedar_type(input: &VisibleInput) -> &'static str {
+    match input.kind {
+        ValueType::Path if input.has_folders() => {
+            "{ equals: Set<String>, under: Set<String>, mayEqual: Set<String>, mayBeUnder: Set<String>, mayContain: Set<String> }"
+        }
+        ValueType::String | ValueType::Account | ValueType::Sql => "String",
         ValueType::Integer => "Long",
         ValueType::Number => "{ text: String, floorMicros: Long, ceilingMicros: Long }",
         ValueType::Boolean => "Bool",
@@ -30,7 +34,10 @@ pub(crate) const fn cedar_type(kind: ValueType) -> &'static str {
     }
 }
 
-pub(crate) fn cedar_value(value: &NormalizedValue) -> Result<Value, RequestBuildError> {
+pub(crate) fn cedar_value(
+    value: &NormalizedValue,
+    folders: Option<&Folders>,
+) -> Result<Value, RequestBuildError> {
     let fields = match value {
         NormalizedValue::String(text) => return Ok(string_value(text)),
         NormalizedValue::Integer(value) => return Ok(Value::new_long(*value)),
@@ -42,7 +49,10 @@ pub(crate) fn cedar_value(value: &NormalizedValue) -> Result<Value, RequestBuild
                 pair("ceilingMicros", Value::new_long(ceiling)),
             ]
         }
-        NormalizedValue::Path(path) => path_fields(path),
+        NormalizedValue::Path(path) => match folders {
+            Some(folders) => return location(folders.locate(path)),
+            None => path_fields(path),
+        },
         NormalizedValue::Url(url) => {
             url_fields(&Url::parse(url).map_err(|error| RequestBuildError::new(&error))?)
         }
@@ -62,15 +72,22 @@ pub(crate) fn cedar_value(value: &NormalizedValue) -> Result<Value, RequestBuild
     record(once(pair("text", string_value(&value.text()))).chain(fields))
 }
 
+fn location(found: Location<'_>) -> Result<Value, RequestBuildError> {
+    record([
+        pair("equals", strings(found.is)),
+        pair("under", strings(found.under)),
+        pair("mayEqual", strings(found.may_be)),
+        pair("mayBeUnder", strings(found.may_be_under)),
+        pair("mayContain", strings(found.may_contain)),
+    ])
+}
+
 fn path_fields(path: &str) -> Vec<(String, Value)> {
-    let parents = path
-        .match_indices('/')
-        .filter_map(|(at, _)| path.get(..at.max(1)));
     let lowercase = path.to_lowercase();
     let name = lowercase.rsplit('/').next().unwrap_or_default();
     let extension = name.rsplit_once('.').map_or("", |(_, extension)| extension);
     vec![
-        pair("within", strings(parents.chain([path]))),
+        pair("within", strings(paths::ancestors(path))),
         pair(
             "parts",
             strings(lowercase.split('/').filter(|it| !it.is_empty())),
@@ -143,7 +160,9 @@ fn strings(items: impl IntoIterator<Item = impl AsRef<str>>) -> Value {
 /// Returns a value of the type, for validating a bundle's schema.
 pub(crate) fn sample(kind: ValueType) -> NormalizedValue {
     match kind {
-        ValueType::String | ValueType::Account => NormalizedValue::String(String::new()),
+        ValueType::String | ValueType::Account | ValueType::Sql => {
+            NormalizedValue::String(String::new())
+        }
         ValueType::Integer => NormalizedValue::Integer(1),
         ValueType::Number => NormalizedValue::Number("1".to_owned()),
         ValueType::Boolean => NormalizedValue::Boolean(true),

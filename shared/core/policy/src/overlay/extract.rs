@@ -8,13 +8,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use contracts::{
     canonical::decimal,
     pointer::unescape,
+    rule::SqlAccess,
     visible::{
-        InputReading, LocatedValue, NormalizedValue, UnreadableValue, ValueType, VisibleInput,
+        InputReading, LocatedValue, NormalizedValue, OtherTarget, UnreadableValue, ValueType,
+        VisibleInput,
     },
 };
 use serde_json::{Map, Value};
 
-use super::{command, email, number, path, url};
+use super::{command, email, number, url};
 use crate::facts::is_lookalike;
 
 /// The maximum number of values of one input, and of combinations of the values of several inputs. Policy is
@@ -24,7 +26,7 @@ const VALUES_MAX: usize = 64;
 /// The maximum combined size of an input's values. Every verdict records them.
 const BYTES_MAX: usize = 16 * 1024;
 
-const TOO_MANY: &str = "the step has more than 64 values to evaluate; split the call";
+pub(super) const TOO_MANY: &str = "the step has more than 64 values to evaluate; split the call";
 const TOO_LONG: &str = "the input is longer than 16 KiB";
 const WRONG_STRUCTURE: &str = "it does not have the structure that the policy expects";
 
@@ -35,18 +37,30 @@ pub(super) fn read(
     inputs: &Value,
     pending: &[String],
 ) -> Option<InputReading> {
+    read_with_others(input, (pointers, &BTreeSet::new()), inputs, pending)
+}
+
+/// Like [`read`], and also returns the call's other targets of the same kind.
+pub(super) fn read_with_others(
+    input: &VisibleInput,
+    (own, others): (&BTreeSet<&String>, &BTreeSet<&String>),
+    inputs: &Value,
+    pending: &[String],
+) -> Option<InputReading> {
     let segments =
         |pointer: &'_ &'_ String| pointer.split('/').skip(1).map(str::to_owned).collect();
-    let pointers: Vec<Vec<String>> = pointers.iter().map(segments).collect();
+    let pointers: Vec<Vec<String>> = own.iter().chain(others).map(segments).collect();
     let mut reader = Reader {
         input,
         pointers: &pointers,
         pending,
         is_pending: false,
+        is_other: false,
         bytes: 0,
         reading: InputReading::default(),
     };
-    for pointer in &pointers {
+    for (index, pointer) in pointers.iter().enumerate() {
+        reader.is_other = index >= own.len();
         reader.follow(inputs, "", pointer, 0);
     }
     (!reader.is_pending && reader.reading != InputReading::default()).then_some(reader.reading)
@@ -55,8 +69,13 @@ pub(super) fn read(
 /// Keeps only the first value of each input if the inputs have too many combinations of values.
 pub(super) fn limit_combinations(
     mut readings: BTreeMap<String, InputReading>,
+    is_aligned: bool,
 ) -> BTreeMap<String, InputReading> {
-    let counts = readings.values().map(|it| it.values.len().max(1));
+    let groups = super::combinations::groups(
+        readings.iter().map(|(name, it)| (name.as_str(), it)),
+        is_aligned,
+    );
+    let counts = groups.into_iter().map(|it| it.size);
     if counts.fold(1, usize::saturating_mul) > VALUES_MAX {
         for reading in readings.values_mut() {
             if let Some(dropped) = reading.values.get(1) {
@@ -78,6 +97,8 @@ struct Reader<'a> {
     pointers: &'a [Vec<String>],
     pending: &'a [String],
     is_pending: bool,
+    /// Whether the current pointer is that of another target.
+    is_other: bool,
     bytes: usize,
     reading: InputReading,
 }
@@ -123,11 +144,26 @@ impl Reader<'_> {
                 }
             }
             (_, Some(_)) => self.reject(at, WRONG_STRUCTURE),
+            (Value::String(text), None) if self.is_other && text.is_empty() => {}
+            (_, None) if self.is_other && self.is_of_other_type(value) => self.add_other(at, None),
             (_, None) => {
                 if let Err(cause) = self.read_value(value, at) {
                     self.reject(at, cause);
                 }
             }
+        }
+    }
+
+    fn is_of_other_type(&self, value: &Value) -> bool {
+        let kind = self.input.kind;
+        let is_numeric = matches!(kind, ValueType::Integer | ValueType::Number);
+        match value {
+            Value::String(text) if kind == ValueType::Email => {
+                text.is_ascii() && !text.contains(['@', '%', '='])
+            }
+            Value::String(text) => is_numeric && text.trim().parse::<f64>().is_err(),
+            Value::Number(_) | Value::Bool(_) => matches!(kind, ValueType::Email | ValueType::Path),
+            Value::Null | Value::Array(_) | Value::Object(_) => false,
         }
     }
 
@@ -149,6 +185,9 @@ impl Reader<'_> {
             Some(_) | None => Err("it is not a string"),
         };
         let normalized = match self.input.kind {
+            ValueType::String | ValueType::Account if self.is_other && value.is_number() => {
+                NormalizedValue::String(value.to_string())
+            }
             ValueType::String => NormalizedValue::String(text()?.to_owned()),
             ValueType::Account => {
                 NormalizedValue::String(crate::effect::normalize_account(text()?))
@@ -160,8 +199,18 @@ impl Reader<'_> {
             ValueType::Boolean => {
                 NormalizedValue::Boolean(value.as_bool().ok_or("it is not a boolean")?)
             }
-            ValueType::Path => {
-                NormalizedValue::Path(path::normalize(text()?, self.input.base.as_deref())?)
+            ValueType::Path => NormalizedValue::Path(paths::argument::normalize(
+                text()?,
+                self.input.base.as_deref(),
+            )?),
+            ValueType::Sql => {
+                let is_read = value.as_str().is_some_and(sql::is_read);
+                let access = if is_read {
+                    SqlAccess::Read
+                } else {
+                    SqlAccess::Write
+                };
+                NormalizedValue::String(access.as_str().to_owned())
             }
             ValueType::Url => NormalizedValue::Url(url::normalize(text()?)?),
             ValueType::Email => {
@@ -209,11 +258,24 @@ impl Reader<'_> {
         self.bytes += value.text().len();
         if self.bytes > BYTES_MAX {
             self.reject(at, TOO_LONG);
+        } else if self.is_other {
+            self.add_other(at, Some(value));
         } else if self.reading.values.len() == VALUES_MAX {
             self.reject(at, TOO_MANY);
         } else {
             let at = at.to_owned();
             self.reading.values.push(LocatedValue { at, value });
+        }
+    }
+
+    fn add_other(&mut self, at: &str, value: Option<NormalizedValue>) {
+        if self.reading.others.len() == VALUES_MAX {
+            self.reject(at, TOO_MANY);
+        } else {
+            self.reading.others.push(OtherTarget {
+                at: at.to_owned(),
+                value,
+            });
         }
     }
 
@@ -228,7 +290,8 @@ impl Reader<'_> {
 
     /// Returns whether further values cannot change the result.
     fn is_full(&self) -> bool {
-        let is_at_limit = self.reading.values.len() == VALUES_MAX || self.bytes > BYTES_MAX;
+        let is_at_limit = self.reading.values.len().max(self.reading.others.len()) == VALUES_MAX
+            || self.bytes > BYTES_MAX;
         self.is_pending || (is_at_limit && self.reading.unreadable.is_some())
     }
 }

@@ -3,7 +3,7 @@
 use contracts::visible::ValueType;
 use unicode_normalization::UnicodeNormalization as _;
 
-use super::{command, path, url};
+use super::{command, url};
 use crate::{dependencies, engine::Engine};
 
 impl Engine {
@@ -33,7 +33,7 @@ impl Engine {
 fn normalize(kind: ValueType, attribute: &str, literal: &str) -> Result<String, &'static str> {
     let lowercase = || literal.nfc().collect::<String>().to_lowercase();
     match (kind, attribute) {
-        (ValueType::Path, "within" | "text") => path::normalize(literal, None),
+        (ValueType::Path, "within" | "text") => paths::argument::normalize(literal, None),
         (ValueType::Path, "parts") if literal.contains('/') => Err("test each name separately"),
         (ValueType::Path, "parts") | (ValueType::Email, "text") => Ok(lowercase()),
         (ValueType::Path, "extension") => Ok(lowercase().rsplit('.').take(1).collect()),

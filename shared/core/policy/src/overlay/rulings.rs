@@ -3,11 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use contracts::{
-    facts::{Amount, Facts, StepFacts},
+    facts::{Amount, CauseCode, Facts, StepFacts},
     plan::Verdict,
     visible::{InputReading, UnreadableValue, ValueType},
 };
 
+use super::combinations::{self, Combination};
 use crate::{
     cedar_values::RequestBuildError,
     dependencies::InputFact,
@@ -22,9 +23,6 @@ const LISTED_MAX: usize = 3;
 /// The causes for which an input that a manifest exposes is missing from the context.
 const HIDDEN: &str = "it is too long or of another type, or another field has almost the same name";
 
-/// The index of one value of each input.
-type Combination<'a> = BTreeMap<&'a str, usize>;
-
 impl Engine {
     /// Like [`Self::evaluate_policies`], for all values of the visible inputs that the step's policies read.
     pub(crate) fn evaluate_values(
@@ -33,6 +31,7 @@ impl Engine {
         moved: Option<&Amount>,
         step: &StepFacts,
         provisional: bool,
+        only_rule: Option<&str>,
     ) -> Result<Ruling, RequestBuildError> {
         let with_user = with_signed_in_user(facts, step);
         let step = with_user.as_ref().unwrap_or(step);
@@ -45,22 +44,48 @@ impl Engine {
                 self.overlay.visible.contains_key(*name) && self.reads(step, &fact(name))
             })
             .collect();
+        let evaluate = |visible| {
+            let bundle_facts = BundleFacts {
+                visible,
+                only_rule,
+                ..self.bundle_facts(step)
+            };
+            self.evaluate_principals(facts, moved, (step, &bundle_facts), provisional)
+        };
+        let own = combinations::all(&readings, self.overlay.is_aligned);
+        let substitutions = combinations::substitutions(&readings, &own);
+        let is_complete = substitutions.is_some();
         let mut rulings = Vec::new();
-        for combination in combinations(&readings) {
-            let mut bundle_facts = self.bundle_facts(step);
-            let values = combination.iter().filter_map(|(name, index)| {
-                Some((*name, readings.get(name)?.values.get(*index)?.value.clone()))
-            });
-            bundle_facts.visible = values.collect();
-            let ruling =
-                self.evaluate_principals(facts, moved, (step, &bundle_facts), provisional)?;
+        for combination in own {
+            let ruling = evaluate(combinations::values(&readings, &combination))?;
             rulings.push((combination, ruling));
         }
         let causes = describe_causes(&readings, &rulings);
         let mut ruling = strictest(rulings.into_iter().map(|(_, ruling)| ruling).collect());
         ruling.reasons.extend(causes);
+        for (at, values) in substitutions.unwrap_or_default() {
+            let mut other = evaluate(values)?;
+            if other.verdict > ruling.verdict {
+                attribute_to_target(&mut other, at);
+            }
+            ruling = strictest(vec![ruling, other]);
+        }
         for (name, reading) in readings {
-            self.apply_unreadable(&mut ruling, step, name, reading.unreadable.as_ref());
+            let unchecked = if is_complete {
+                None
+            } else {
+                reading.others.first()
+            };
+            let excess = unchecked.map(|it| UnreadableValue {
+                at: it.at.clone(),
+                cause: super::extract::TOO_MANY.to_owned(),
+            });
+            self.apply_unreadable(
+                &mut ruling,
+                step,
+                name,
+                reading.unreadable.as_ref().or(excess.as_ref()),
+            );
         }
         for name in self.hidden_inputs(step) {
             let unreadable = UnreadableValue {
@@ -149,6 +174,9 @@ impl Engine {
                 format!("policy cannot fully check the input `{at}`: {cause}"),
             ),
         };
+        if verdict > ruling.verdict {
+            ruling.causes.clear();
+        }
         ruling.verdict = ruling.verdict.max(verdict);
         ruling.lowered_by.clear();
         ruling.accepts_confirmation = false;
@@ -175,24 +203,26 @@ fn with_signed_in_user(facts: &Facts, step: &StepFacts) -> Option<StepFacts> {
     Some(step)
 }
 
-fn fact(name: &str) -> BTreeSet<InputFact> {
-    BTreeSet::from([InputFact::Input(name.to_owned())])
+/// Explains a ruling that resulted from putting the target at `at` in the place of the argument that a rule names.
+fn attribute_to_target(ruling: &mut Ruling, at: &str) {
+    let names: Vec<_> = contracts::pointer::tokens(at)
+        .filter(|it| it.parse::<usize>().is_err())
+        .collect();
+    for cause in ruling
+        .causes
+        .iter_mut()
+        .filter(|it| it.code == CauseCode::ArgumentMismatch)
+    {
+        cause.code = CauseCode::OtherTarget;
+        cause.argument = Some(names.join("."));
+    }
+    ruling
+        .reasons
+        .push(format!("the verdict is caused by the input `{at}`"));
 }
 
-/// Returns at least one combination. An input without values is absent from all of them.
-fn combinations<'a>(readings: &BTreeMap<&'a str, &InputReading>) -> Vec<Combination<'a>> {
-    let mut all = vec![Combination::new()];
-    for (name, reading) in readings.iter().filter(|(_, it)| !it.values.is_empty()) {
-        let extend = |earlier: Combination<'a>| {
-            (0..reading.values.len()).map(move |index| {
-                let mut combination = earlier.clone();
-                combination.insert(name, index);
-                combination
-            })
-        };
-        all = all.into_iter().flat_map(extend).collect();
-    }
-    all
+fn fact(name: &str) -> BTreeSet<InputFact> {
+    BTreeSet::from([InputFact::Input(name.to_owned())])
 }
 
 /// Merges the rulings. Only the strictest ones explain the result, but the annotations of all of them apply.
@@ -219,6 +249,9 @@ fn strictest(rulings: Vec<Ruling>) -> Ruling {
         if ruling.verdict < merged.verdict {
             merged.constraining.extend(ruling.definite);
             continue;
+        }
+        if merged.causes.is_empty() {
+            merged.causes = ruling.causes;
         }
         merged.definite.extend(ruling.definite);
         merged.provisional.extend(ruling.provisional);

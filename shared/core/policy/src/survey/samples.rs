@@ -9,6 +9,7 @@ use contracts::{
     ids::{TaskId, uuid_v5},
     limit::{LimitStanding, LocalTime, Tally},
     pointer,
+    principal::TEAM_GRANT,
     task::{FieldKinds, InputOrigin, Origin, TargetFacts, TaskFacts},
     visible::ValueType,
     wording::format_money,
@@ -17,12 +18,18 @@ use serde_json::{Map, Value, json};
 use skills::entry_point::is_reserved;
 use uuid::Uuid;
 
-use super::{Survey, Tool, literals::OTHER};
+use super::{
+    Tool,
+    literals::{Literals, OTHER},
+};
 use crate::{
     engine::{BUILT_IN, Engine},
     overlay::{entries_for, number::from_micros, read_scalars},
     probe,
 };
+
+/// The maximum number of samples for one list of policies.
+const SAMPLES_MAX: usize = 1024;
 
 /// A currency that no policy mentions: the ISO code for none.
 const OTHER_CURRENCY: &str = "XXX";
@@ -34,6 +41,10 @@ pub struct Sample {
     pub arguments: BTreeMap<String, Value>,
     pub principal: Option<(ActorType, String)>,
     pub end_user: Option<String>,
+    /// A team whose grant the caller has.
+    pub team: Option<String>,
+    /// The host or channel that acts for the caller.
+    pub via: Option<String>,
     pub amount: Option<Amount>,
     /// The number of calls in each budget, including this one.
     pub counts: BTreeMap<String, u32>,
@@ -47,51 +58,92 @@ pub struct Sample {
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 enum Dimension {
     Argument(String),
+    /// Its values are pairs of a pointer and an argument.
+    OtherTarget,
     EndUser,
+    Team,
+    Via,
     Count(String),
     Sum(String),
 }
 
-/// Returns at most `max` samples for the policies of all `surveys`, and whether these are all.
-pub(super) fn of(surveys: &[&Survey<'_>], tool: &Tool, max: usize) -> (Vec<Sample>, bool) {
+/// A policy whose values divide calls into kinds.
+#[derive(Clone, Copy)]
+pub(super) struct Source<'a> {
+    pub id: &'a str,
+    pub engine: &'a Engine,
+    pub literals: &'a Literals,
+    pub is_ordered: bool,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Coverage {
+    /// Only calls with the arguments that the policies mention.
+    MatchingCalls,
+    AllCalls,
+    /// Also calls with a further target of the same kind.
+    OtherTargets,
+}
+
+/// Returns samples for the policies, and whether these are all.
+pub(super) fn of(policies: &[Source<'_>], tool: &Tool, coverage: Coverage) -> (Vec<Sample>, bool) {
     let mut dimensions: BTreeMap<Dimension, Vec<Value>> = BTreeMap::new();
     let mut principals = BTreeSet::new();
     let mut minors = BTreeSet::from([1]);
     let mut currencies = BTreeSet::new();
-    for survey in surveys {
-        let applicable = survey.engine.applicable_policies(&tool.skill, &tool.action);
-        for literals in applicable
-            .into_iter()
-            .filter_map(|id| survey.literals.get(id))
-        {
-            principals.extend(&literals.principals);
-            for (path, literal) in &literals.compared {
-                let path: Vec<&str> = path.iter().map(String::as_str).collect();
-                match path.as_slice() {
-                    [.., "amount", "currency"] => currencies.extend(literal.as_str()),
-                    ["amount", "minor"] => {
-                        minors.extend(literal.as_i64().map(|it| it.saturating_add(1)));
-                    }
-                    _ => {}
+    for Source {
+        engine, literals, ..
+    } in policies
+    {
+        principals.extend(&literals.principals);
+        for (path, literal) in &literals.compared {
+            let path: Vec<&str> = path.iter().map(String::as_str).collect();
+            match path.as_slice() {
+                [.., "amount", "currency"] => currencies.extend(literal.as_str()),
+                ["amount", "minor"] => {
+                    minors.extend(literal.as_i64().map(|it| it.saturating_add(1)));
                 }
-                if let Some((dimension, values)) = candidates(survey.engine, tool, &path, literal) {
-                    let known = dimensions.entry(dimension).or_default();
-                    for value in values {
-                        if !known.contains(&value) {
-                            known.push(value);
-                        }
+                _ => {}
+            }
+            let Some((dimension, mut values)) = candidates(engine, tool, &path, literal) else {
+                continue;
+            };
+            let mut others = Vec::new();
+            match coverage {
+                Coverage::MatchingCalls
+                    if values.first().is_some_and(Value::is_string) && values.len() == 2 =>
+                {
+                    values.truncate(1);
+                }
+                Coverage::MatchingCalls | Coverage::AllCalls => {}
+                Coverage::OtherTargets => others = other_targets(engine, tool, &path, &values),
+            }
+            for (dimension, values) in [(dimension, values), (Dimension::OtherTarget, others)] {
+                let known = dimensions.entry(dimension).or_default();
+                for value in values {
+                    if !known.contains(&value) {
+                        known.push(value);
                     }
                 }
             }
         }
     }
+    for dimension in [Dimension::EndUser, Dimension::Team] {
+        if let Some(names) = dimensions.get_mut(&dimension) {
+            let mut seen = BTreeSet::new();
+            names.retain(|it| seen.insert(mentions(policies, it)));
+        }
+    }
     let mut product = Product {
         samples: vec![Sample::default()],
-        max,
         is_complete: true,
     };
-    for (dimension, values) in &dimensions {
+    for (dimension, values) in dimensions.iter().filter(|it| !it.1.is_empty()) {
+        let unset = product.samples.len();
         product.vary(values, |sample, value| sample.set(dimension, value));
+        if coverage == Coverage::MatchingCalls && matches!(dimension, Dimension::Argument(_)) {
+            product.samples.drain(..unset);
+        }
     }
     let principals: Vec<_> = principals.into_iter().cloned().collect();
     product.vary(&principals, |sample, it| {
@@ -109,7 +161,7 @@ pub(super) fn of(surveys: &[&Survey<'_>], tool: &Tool, max: usize) -> (Vec<Sampl
             sample.amount = Some(it.clone());
         });
     }
-    if surveys
+    if policies
         .iter()
         .any(|it| !sensitive_inputs(it.engine, tool).is_empty())
     {
@@ -118,9 +170,32 @@ pub(super) fn of(surveys: &[&Survey<'_>], tool: &Tool, max: usize) -> (Vec<Sampl
     (product.samples, product.is_complete)
 }
 
+/// Returns where the policies name a person or a team. Rules treat two names alike if they are in the same lists, so a large
+/// team needs only one sample.
+fn mentions<'a>(
+    policies: &[Source<'a>],
+    name: &Value,
+) -> BTreeSet<(usize, &'a [String], Option<String>)> {
+    let folded = name.as_str().map(str::to_lowercase);
+    let mut found = BTreeSet::new();
+    for (index, source) in policies.iter().enumerate() {
+        for (path, literal) in &source.literals.compared {
+            let ignores_case = path.last().is_some_and(|it| it == "names");
+            if literal == name || (ignores_case && literal.as_str() == folded.as_deref()) {
+                // Any other policy may treat each name differently.
+                found.insert((
+                    index,
+                    path.as_slice(),
+                    (!source.is_ordered).then(|| name.to_string()),
+                ));
+            }
+        }
+    }
+    found
+}
+
 struct Product {
     samples: Vec<Sample>,
-    max: usize,
     is_complete: bool,
 }
 
@@ -130,7 +205,7 @@ impl Product {
         let unset = self.samples.clone();
         for value in values {
             for mut sample in unset.iter().cloned() {
-                if self.samples.len() == self.max {
+                if self.samples.len() == SAMPLES_MAX {
                     self.is_complete = false;
                     return;
                 }
@@ -154,7 +229,11 @@ fn candidates(
         limit.is_some_and(|it| it.of.contains(tool.skill.as_str()) || it.of.contains(&tool.name()))
     };
     match *path {
-        ["task", "endUser"] => Some((Dimension::EndUser, vec![literal.clone()])),
+        ["caller", "teams"] => Some((Dimension::Team, vec![literal.clone()])),
+        ["caller", "principals"] => Some((Dimension::Via, vec![literal.clone()])),
+        ["task", "endUser"] | ["caller", "person" | "names"] => {
+            Some((Dimension::EndUser, vec![literal.clone()]))
+        }
         ["limits", name, "count"] if covers(name) => {
             Some((Dimension::Count(name.to_owned()), exceeded()?))
         }
@@ -163,12 +242,35 @@ fn candidates(
         }
         ["inputs", name, ref attribute @ ..] => {
             let input = engine.overlay.input(name)?;
-            let pointer = *entries_for(&input.from, &tool.skill, &tool.action).first()?;
-            let values = argument_values(input.kind, attribute.first().copied(), literal);
+            let mut pointers = [&input.from, &input.others]
+                .into_iter()
+                .flat_map(|it| entries_for(it, &tool.skill, &tool.action));
+            let pointer = pointers.next()?;
+            let literal = match engine.overlay.folders_for(name) {
+                Some(folders) => paths::folders::absolute(literal.as_str()?, folders.places())
+                    .next()?
+                    .into(),
+                None => literal.clone(),
+            };
+            let values = argument_values(input.kind, attribute.first().copied(), &literal);
             Some((Dimension::Argument(pointer.clone()), values))
         }
         _ => None,
     }
+}
+
+fn other_targets(engine: &Engine, tool: &Tool, path: &[&str], values: &[Value]) -> Vec<Value> {
+    let ["inputs", name, ..] = path else {
+        return Vec::new();
+    };
+    let pointers = engine
+        .overlay
+        .input(name)
+        .into_iter()
+        .flat_map(|it| entries_for(&it.others, &tool.skill, &tool.action));
+    pointers
+        .flat_map(|at| values.iter().map(move |it| json!([at, it])))
+        .collect()
 }
 
 /// Returns arguments that satisfy a comparison of one of their attributes, and arguments that do not.
@@ -177,6 +279,7 @@ fn argument_values(kind: ValueType, attribute: Option<&str>, literal: &Value) ->
     let number = literal.as_i64().unwrap_or_default();
     let matching = match (kind, attribute) {
         (ValueType::Boolean, _) => return vec![true.into(), false.into()],
+        (ValueType::Sql, _) => return vec!["SELECT 1".into(), "COMMIT".into(), OTHER.into()],
         (ValueType::Integer, _) => {
             return [-1, 0, 1].map(|it| number.saturating_add(it).into()).into();
         }
@@ -185,13 +288,15 @@ fn argument_values(kind: ValueType, attribute: Option<&str>, literal: &Value) ->
                 .map(|it| from_micros(number.saturating_add(it)))
                 .into();
         }
-        (ValueType::Path, Some("within")) => format!("{}/{OTHER}", text.trim_end_matches('/')),
+        (ValueType::Path, Some("within" | "under" | "mayBeUnder")) => {
+            format!("{}/{OTHER}", text.trim_end_matches('/'))
+        }
         (ValueType::Path, Some("parts")) => format!("/{OTHER}/{text}"),
         (ValueType::Path, Some("extension")) => format!("/{OTHER}.{text}"),
         (ValueType::Url, Some("host" | "domains")) => format!("https://{text}/"),
         (ValueType::Email, Some("domain" | "domains")) => format!("someone@{text}"),
         (ValueType::String | ValueType::Account, _)
-        | (_, Some("text"))
+        | (_, Some("text" | "equals" | "mayEqual"))
         | (ValueType::Command, Some("program")) => text.to_owned(),
         (ValueType::Path | ValueType::Url | ValueType::Email | ValueType::Command, _) => {
             return Vec::new();
@@ -206,6 +311,7 @@ fn argument_values(kind: ValueType, attribute: Option<&str>, literal: &Value) ->
         | ValueType::Integer
         | ValueType::Number
         | ValueType::Boolean
+        | ValueType::Sql
         | ValueType::Command => OTHER.to_owned(),
     };
     vec![matching.into(), other.into()]
@@ -227,6 +333,13 @@ impl Sample {
             Dimension::Argument(pointer) => {
                 self.arguments.insert(pointer.clone(), value.clone());
             }
+            Dimension::OtherTarget => {
+                if let Some([Value::String(at), value]) = value.as_array().map(Vec::as_slice) {
+                    self.arguments.insert(at.clone(), value.clone());
+                }
+            }
+            Dimension::Team => self.team = value.as_str().map(str::to_owned),
+            Dimension::Via => self.via = value.as_str().map(str::to_owned),
             Dimension::EndUser => self.end_user = value.as_str().map(str::to_owned),
             Dimension::Count(name) => {
                 self.counts
@@ -254,6 +367,12 @@ impl Sample {
                 .as_ref()
                 .map(|(_, id)| format!("{id} calls it")),
         );
+        parts.extend(
+            self.team
+                .iter()
+                .map(|it| format!("a member of {it} calls it")),
+        );
+        parts.extend(self.via.iter().map(|it| format!("it comes through {it}")));
         parts.extend(self.end_user.as_ref().map(|id| format!("it acts for {id}")));
         parts.extend(
             self.counts
@@ -277,6 +396,11 @@ impl Sample {
             facts.actor.kind = *kind;
             facts.actor.id = id.parse().ok()?;
         }
+        facts.actor.via = self.via.as_ref().and_then(|it| it.parse().ok());
+        facts
+            .actor
+            .grants
+            .extend(self.team.iter().map(|it| format!("{TEAM_GRANT}{it}")));
         let publisher = if is_reserved(tool.skill.as_str()) {
             BUILT_IN
         } else {
@@ -353,6 +477,7 @@ impl Sample {
             id: TaskId::of(id),
             version: 0,
             end_user: self.end_user.clone(),
+            teams: BTreeSet::new(),
             reads: Vec::new(),
             expires_at: None,
             has_ended: false,

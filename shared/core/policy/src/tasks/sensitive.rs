@@ -94,7 +94,9 @@ fn marked_values(marks: BTreeSet<Mark<'_>>, inputs: &Value) -> Vec<SensitiveValu
         not_in_schema,
     } in marks
     {
-        let InputReading { values, unreadable } = overlay::read_scalars(pointer, inputs);
+        let InputReading {
+            values, unreadable, ..
+        } = overlay::read_scalars(pointer, inputs);
         let value = |at: &String, text: Option<&str>| SensitiveValue {
             at: at.clone(),
             kind: kind.clone(),

@@ -27,6 +27,9 @@ const SHARED_ENTRY_POINT_SINCE: u32 = 2;
 /// The first version of the verification rules under which administrators can lower the effect of an action.
 const LOWERING_ALLOWED_SINCE: u32 = 3;
 
+/// The first version under which an issue states whether it is such a lowering.
+const LOWERING_MARKED_SINCE: u32 = 5;
+
 /// Checks the request for conflicts with installed skills and for weakened safeguards, and adds any issues to
 /// `report`.
 pub(super) fn check(
@@ -45,9 +48,9 @@ pub(super) fn check(
     for message in conflicts.into_iter().flatten() {
         if uses_legacy_rules {
             report.publisher_trusted = false;
-            reject(report, Code::PublisherUntrusted, message);
+            reject(report, issue(Code::PublisherUntrusted, message));
         } else {
-            reject(report, Code::ManifestInvalid, message);
+            reject(report, issue(Code::ManifestInvalid, message));
         }
     }
     let remedy = if rules < LOWERING_ALLOWED_SINCE {
@@ -57,17 +60,26 @@ pub(super) fn check(
     };
     if let Some(remedy) = remedy {
         for loss in lowered_actions(workspace, state, request, catalogue) {
-            reject(report, Code::ManifestInvalid, format!("{loss}: {remedy}"));
+            let lowering = VerificationIssue {
+                is_lowering: rules >= LOWERING_MARKED_SINCE,
+                ..issue(Code::ManifestInvalid, format!("{loss}: {remedy}"))
+            };
+            reject(report, lowering);
         }
     }
 }
 
-fn reject(report: &mut VerificationReport, code: Code, message: String) {
-    report.verified = false;
-    report.issues.push(VerificationIssue {
+fn issue(code: Code, message: String) -> VerificationIssue {
+    VerificationIssue {
         code: code.as_str().to_owned(),
         message,
-    });
+        is_lowering: false,
+    }
+}
+
+fn reject(report: &mut VerificationReport, issue: VerificationIssue) {
+    report.verified = false;
+    report.issues.push(issue);
 }
 
 fn key_conflict(

@@ -516,5 +516,6 @@ fn blocked(reason: String) -> StepVerdict {
         confirmable: None,
         waived: None,
         denied_by: Vec::new(),
+        causes: Vec::new(),
     }
 }

@@ -78,6 +78,7 @@ impl<'a> TaskLedger<'a> {
         };
         facts.id = call.task_id;
         facts.call = None;
+        facts.teams = crate::caller::teams_of_person(scope, facts.end_user.as_deref());
         facts.trusted_outputs.clone_from(&call.trusted_outputs);
         let workspace = &scope.execution.workspace;
         facts

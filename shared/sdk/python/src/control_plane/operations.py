@@ -225,6 +225,8 @@ class ActionSummary(TypedDict):
     # Present if the action runs in its caller, which must use `call.authorize`.
     runsInCaller: NotRequired[bool]
     skillKey: str
+    # The kind of each input that selects what a call acts on, by JSON pointer.
+    targets: NotRequired[dict[str, str]]
     # The name to use in a draft, such as `support.refunds/refund`.
     uses: str
     version: str
@@ -1001,6 +1003,8 @@ WaitingFor = Literal[
 
 
 class CallAuthorizeOutput(TypedDict):
+    # If `pending`: the deciding reason, if the call waits for approval.
+    approvalReason: NotRequired[str]
     # If `allowed`: the number of this attempt. It exceeds 1 after an interruption or a retry.
     attempt: NotRequired[int]
     # If `allowed`: present if the tool may run only with the end user's confirmation. Without it, report the error
@@ -1731,6 +1735,27 @@ class Occurrence(TypedDict):
 # Who advances an execution from one stage to the next.
 Start = Literal["auto", "manual"]
 
+# The kinds of causes. The first three name the deciding rule.
+CauseCode = Literal[
+    "rule_allows", "rule_asks", "rule_denies", "other_caller", "argument_mismatch", "other_target", "amount_exceeded",
+    "amount_unknown", "other_currency", "limit_exceeded", "budget_exceeded"
+]
+
+
+class VerdictCause(TypedDict):
+    """A rule or budget that decided a call, or the condition that kept an earlier `allow` from matching."""
+
+    # The name of the argument. Its value is never included.
+    argument: NotRequired[str]
+    budget: NotRequired[str]
+    code: CauseCode
+    # What the rule or budget requires, such as `up to 50 EUR`.
+    expected: NotRequired[str]
+    # The rule's position at the time of the call, starting at 1.
+    rule: NotRequired[int]
+    # Identifies the rule by its content, wherever it is in the list.
+    ruleId: NotRequired[str]
+
 
 class UsedConnection(TypedDict):
     """The account with which a step runs."""
@@ -1834,6 +1859,8 @@ class StepSummary(TypedDict):
     # The time the step most recently started waiting for approval. This field, `startedAt`, `endedAt` and `votes`
     # describe the current run, or the earlier run that completed the step.
     blockedAt: NotRequired[str]
+    # What rules and budgets contributed to the verdict, as codes with values.
+    causes: NotRequired[list[VerdictCause]]
     # Present if the step is a completed read, which has no side effects.
     completedRead: NotRequired[bool]
     # Present if the end user's confirmation replaces an approval.
@@ -2027,6 +2054,8 @@ class ExecutionGetOutput(TypedDict):
     # A human-readable explanation of what the execution is waiting for and how to unblock it. Contains at least one
     # sentence, most urgent first.
     explanation: NotRequired[list[Explained]]
+    # Present if the execution waits for a draft, but no external planner is connected.
+    lacksPlanner: NotRequired[bool]
     # An opaque log position. Pass it back unchanged; do not parse or compare it.
     position: NotRequired[str]
     # True if secrets were replaced by `[MASKED SECRET]`.
@@ -2634,6 +2663,8 @@ class GetOutput(TypedDict):
     # A human-readable explanation of what the execution is waiting for and how to unblock it. Contains at least one
     # sentence, most urgent first.
     explanation: NotRequired[list[Explained]]
+    # Present if the execution waits for a draft, but no external planner is connected.
+    lacksPlanner: NotRequired[bool]
     # An opaque log position. Pass it back unchanged; do not parse or compare it.
     position: NotRequired[str]
     # True if secrets were replaced by `[MASKED SECRET]`.
@@ -2920,6 +2951,28 @@ class Limit(TypedDict):
     of: list[str]
     per: Window
 
+# How the values of a visible input are parsed and normalized.
+ValueType = Literal["string", "integer", "boolean", "number", "path", "url", "email", "account", "command", "sql"]
+
+VisibleInput = TypedDict("VisibleInput", {
+    "allowed": "NotRequired[dict[str, list[str]]]",
+    "base": "NotRequired[str]",
+    "from": "dict[str, list[str]]",
+    "others": "NotRequired[dict[str, list[str]]]",
+    "restricted": "NotRequired[dict[str, list[str]]]",
+    "type": "ValueType",
+})
+
+
+class PendingEdit(TypedDict):
+    """The fields that an edit replaces in a bundle. An input or a budget that both have must have the same
+    definition."""
+
+    limits: NotRequired[dict[str, Limit]]
+    policies: NotRequired[dict[str, str]]
+    trial: NotRequired[list[str]]
+    visible: NotRequired[dict[str, VisibleInput]]
+
 # The highest risk tier that can be approved in Slack.
 SlackMaxRisk = Literal["none", "low", "medium", "high"]
 
@@ -2972,15 +3025,6 @@ class Trust(TypedDict):
 
     publishers: NotRequired[list[TrustedPublisher]]
 
-# How the values of a visible input are parsed and normalized.
-ValueType = Literal["string", "integer", "boolean", "number", "path", "url", "email", "account", "command"]
-
-VisibleInput = TypedDict("VisibleInput", {
-    "base": "NotRequired[str]",
-    "from": "dict[str, list[str]]",
-    "type": "ValueType",
-})
-
 
 class Bundle(TypedDict):
     """A policy bundle. Its ID is the SHA-256 digest of its canonical JSON."""
@@ -2999,6 +3043,12 @@ class Bundle(TypedDict):
     labels: NotRequired[dict[str, list[str]]]
     # Budgets: counts and sums over a time window. Policies read them as `context.limits.<name>`.
     limits: NotRequired[dict[str, Limit]]
+    # An edit that is not fully applied yet. A call gets the stricter of its verdict and this bundle's.
+    pending: NotRequired[PendingEdit]
+    # Where the paths in rules are on the hosts that run the tools: `.` for the project, `~` for the home directory, and
+    # each folder that is behind a symbolic link. Like `trust`, they belong to a control plane, and not to a project
+    # file.
+    places: NotRequired[dict[str, list[str]]]
     # Cedar policies, keyed by file name.
     policies: NotRequired[dict[str, str]]
     # What a project file manages in this workspace. Policies cannot read it.
@@ -3247,14 +3297,21 @@ RuleAccess = Literal["reads", "writes"]
 # The value of an input that is visible to policies.
 InputValue = bool | int | str
 
+SqlAccess = Literal["read", "write"]
+
 
 class RuleTests(TypedDict):
+    # `true` leaves this argument free. Otherwise, a condition on one recipient, path or account covers the call's
+    # others.
+    any: NotRequired[bool]
     # A URL or an email address in one of these domains, or in a subdomain.
     domain: NotRequired[str | list[str]]
     # The largest number that matches.
     max: NotRequired[float]
     # The smallest number that matches, such as 5 or 0.25. The argument may also be a string that contains a number.
     min: NotRequired[float]
+    # `read` matches one SQL statement that only reads, and `write` matches all other text.
+    sql: NotRequired[SqlAccess]
     startsWith: NotRequired[str | list[str]]
     # A path that is one of these folders, or inside one.
     under: NotRequired[str | list[str]]
@@ -3277,6 +3334,8 @@ class Rule(TypedDict):
     approvers: NotRequired[str | list[str]]
     # Requires approval.
     ask: NotRequired[str | list[str]]
+    # The project's channels from which the call comes.
+    channel: NotRequired[str | list[str]]
     deny: NotRequired[str | list[str]]
     # For `allow`: `20 per hour`, `500 EUR per day` or `5 per month per agent`. Further calls do not match.
     limit: NotRequired[ScalarText]
@@ -3286,7 +3345,7 @@ class Rule(TypedDict):
     quorum: NotRequired[int]
     # The explanation that agents and approvers see.
     reason: NotRequired[str]
-    # The end users that the agent acts for.
+    # The people or teams who make the call, or whom its agent acts for.
     user: NotRequired[str | list[str]]
     # Conditions by argument. `body.country` is a nested argument.
     when: NotRequired[dict[str, RuleCondition]]
@@ -3366,6 +3425,8 @@ class StepVerdict(TypedDict):
     """The policy verdict for one step."""
 
     approval: NotRequired[ApprovalRule]
+    # What rules and budgets contributed. Like `reasons`, they only explain the verdict.
+    causes: NotRequired[list[VerdictCause]]
     # Present if the step must wait, and policy accepts the end user's answer as well as an approval.
     confirmable: NotRequired[ConfirmationChannel]
     # Present if the end user's confirmation replaces the approval that policy requires.
@@ -3560,6 +3621,8 @@ class PrincipalListInput(TypedDict):
 
 
 class PrincipalListOutput(TypedDict):
+    # The names in the grants `team.<name>` that identity providers give their users, who are not listed.
+    groups: NotRequired[list[str]]
     items: list[PrincipalSummary]
     nextCursor: NotRequired[str]
     # An opaque log position. Pass it back unchanged; do not parse or compare it.
@@ -3931,6 +3994,8 @@ class SkillInstallInput(TypedDict):
 
 class VerificationIssue(TypedDict):
     code: str
+    # Whether the manifest lowers an effect or a risk, which requires a `loweringReason`.
+    isLowering: NotRequired[bool]
     message: str
 
 

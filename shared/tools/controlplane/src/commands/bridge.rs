@@ -118,6 +118,7 @@ async fn serve_project(
     global: &GlobalArgs,
 ) -> Result<(), Failure> {
     let files = project_bridges(project, global.screen())?;
+    record_places(project, connection, global).await;
     let Some(address) = channels else {
         if !project.file.channels.is_empty() {
             global.screen().note(
@@ -145,6 +146,32 @@ async fn serve_project(
         Ok(channels.await)
     };
     tokio::try_join!(channels, serve_until(files, &settings, &stop))?.0
+}
+
+/// Tells policy where this host has the project. A denied folder stays closed even if that fails.
+async fn record_places(project: &Project, connection: &ConnectionArgs, global: &GlobalArgs) {
+    let recorded = async {
+        let api = global.session("admin")?.api;
+        if connection
+            .workspace
+            .as_ref()
+            .is_some_and(|it| *it != api.workspace)
+        {
+            return Err(Failure::Usage(
+                "the context is for another workspace".to_owned(),
+            ));
+        }
+        project::places::record(&api, project).await
+    };
+    if let Err(failure) = recorded.await
+        && project.file.tools.values().any(|it| it.command.is_some())
+    {
+        let advice = format!(
+            "cannot record this directory ({failure}): if an `allow` has a relative path, run `controlplane apply --directory {}` once",
+            project.root.display()
+        );
+        global.screen().note("note", &advice);
+    }
 }
 
 fn project_bridges(project: &Project, screen: Screen) -> Result<Vec<BridgeFile>, Failure> {

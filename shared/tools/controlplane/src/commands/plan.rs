@@ -149,6 +149,7 @@ impl Args {
             text: self.text.clone(),
             failures: self.failures.iter().cloned().collect(),
             actor: Some(Requester {
+                via: None,
                 id: self.actor.clone(),
                 kind: self.actor_type,
                 grants: self.grants.iter().cloned().collect(),

@@ -1,13 +1,14 @@
 //! The commands for the project file.
 //!
 //! * [`init`]: creates it from an MCP client's configuration; [`export`]: from a workspace
-//! * [`check`]: shows what its rules decide
+//! * [`check`]: shows what its rules decide; `one_call`: for a single call
 //! * [`remote`]: `diff` and `apply`
 //! * [`suggest`]: proposes rules for it
 
 pub mod check;
 pub mod export;
 pub mod init;
+mod one_call;
 pub mod remote;
 pub mod suggest;
 

@@ -152,6 +152,7 @@ impl Report {
         if let Some(project) = &self.project {
             let state = match project.state {
                 State::Applied => "is applied",
+                State::Reading => "has an edit that `up` is still reading",
                 State::Waiting => "has an edit that is not applied yet:",
                 State::Failed => "is not applied:",
             };

@@ -145,7 +145,7 @@ fn bypassing_clients(file: &Path, global: &GlobalArgs) -> Option<Vec<String>> {
     let root = file.with_file_name(".").canonicalize().ok()?;
     let configurations = Configuration::find(&root, global.home()).ok()?;
     let mut draft = Draft::of(&configurations, &root);
-    draft.keep_only(&Source::read(file).and_then(|it| it.parse()).ok()?);
+    draft.keep_only(&Source::read(file).and_then(|it| it.parse()).ok()?.0);
     let bypassing = configurations
         .iter()
         .zip(&draft.converted)

@@ -1,7 +1,7 @@
 //! `user add|list|change|rotate|revoke|reinstate`: manages the principals that may use the API.
 //!
 //! * [`target`]: whether a command edits the principals file or calls the API
-//! * [`file`], [`confirmation`]: editing the file, and waiting until the change is recorded
+//! * [`file`]: the tokens that `up` stores; [`confirmation`]: waits until an edit of the file is recorded
 //! * [`change`], [`list`], [`revoke`]: those commands
 
 mod change;
@@ -178,7 +178,7 @@ async fn add(args: AddArgs, global: &GlobalArgs) -> Result<(), Failure> {
                 .is_some_and(|it| it.source == PrincipalSource::File);
             let is_in_log = recorded.is_some_and(|it| it.source == PrincipalSource::Api);
             let is_new_workspace = api.is_none()
-                && location.belongs_to_context(global)
+                && file::belongs_to_context(&location, global)
                 && !location.workspace.is_global()
                 && location.credentials()?.is_empty();
             if is_new_workspace {
@@ -212,7 +212,7 @@ added_at: Some(System.now()),
                 // The name is rejected until intake has recorded the change to the file.
                 sleep(PROPAGATION_DELAY_MAX).await;
             }
-            let advice = if location.belongs_to_context(global) {
+            let advice = if file::belongs_to_context(&location, global) {
                 ""
             } else {
                 "\nto allow access over NATS, update the broker configuration with `controlplane broker-config --principals`"

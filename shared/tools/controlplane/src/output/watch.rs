@@ -89,10 +89,11 @@ pub async fn follow(session: &Session, execution: ExecutionId) -> Result<(), Fai
 /// Returns a warning if the execution waits for a draft while no planner is connected.
 pub async fn missing_planner(session: &Session, execution: ExecutionId) -> Option<String> {
     let output = calls::execution(&session.api, execution, None).await.ok()?;
+    output.lacks_planner?;
     let wait = output
         .explanation?
         .into_iter()
-        .find(|it| it.text.ends_with(NO_PLANNER))?;
+        .find(|it| it.kind == contracts::operations::explanation::Standing::Draft)?;
     Some(format!("{NO_PLANNER} {}", sanitize_text(&wait.next?)))
 }
 

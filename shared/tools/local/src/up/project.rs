@@ -3,7 +3,7 @@
 //! * [`pinning`]: lists the tools of new servers; [`sign_in`]: signs in to those that require it
 //! * [`prepared`]: everything that an edit needs, checked before anything changes
 //! * `confirmation`: asks a person before an edit loosens anything; `answer`: reads their answer in the terminal
-//! * [`host`]: the local key and tokens; `relocation`: a project that has moved in a restore
+//! * [`host`]: the local key and tokens; `relocation`: a project after a restore
 //! * `channels`: runs the project's channels; `approvals`: their votes
 //! * `watch`: detects edits; [`status`]: the outcome of the last one
 
@@ -37,6 +37,7 @@ use project::{
     changes::{self, Change},
     loaded::Project,
     plan::Plan,
+    restrictions,
     workspace::{Location, Workspace},
 };
 use terminal::screen::Screen;
@@ -151,6 +152,10 @@ pub struct Reloader<'a> {
     position: Option<Positions>,
     /// When to reload even if nothing has been edited.
     reload_after: Option<Duration>,
+    /// Whether only the restrictions of the current edit are in effect.
+    is_restricted: bool,
+    /// The digest of the file when it was last read.
+    text: Option<contracts::canonical::Digest>,
 }
 
 impl<'a> Reloader<'a> {
@@ -177,6 +182,8 @@ impl<'a> Reloader<'a> {
             notifier: plane.notifier,
             position: None,
             reload_after: None,
+            is_restricted: false,
+            text: None,
         })
     }
 
@@ -231,6 +238,7 @@ impl<'a> Reloader<'a> {
         }
         match Box::pin(self.apply_file(checked, consent)).await {
             Ok(plan) => {
+                self.is_restricted = false;
                 self.save_status(State::Applied, "");
                 return Some(plan);
             }
@@ -248,7 +256,8 @@ impl<'a> Reloader<'a> {
                 }
                 self.save_status(State::Failed, &failure.chain());
                 self.screen.failure(&failure);
-                self.screen.note(TOPIC, "the edit is not applied");
+                self.screen
+                    .note(TOPIC, &self.with_restrictions("the edit is not applied"));
             }
         }
         None
@@ -257,39 +266,79 @@ impl<'a> Reloader<'a> {
     async fn apply_file(
         &mut self,
         checked: Option<Project>,
-        mut consent: Consent,
+        consent: Consent,
     ) -> Result<Plan, Interruption> {
+        self.is_restricted = false;
         self.confirmations.withdraw().await?;
         let mut project = checked.map_or_else(|| Project::load(&self.file), Ok)?;
+        self.text = Some(project.source.digest());
         self.watch.set_referenced(project.referenced_paths());
-        self.channels.unlink_removed(&project).await?;
+        let result = Box::pin(self.apply_project(&mut project, consent)).await;
+        if matches!(result, Err(Interruption::Failed(_))) {
+            self.restrict(&project).await;
+        }
+        result
+    }
+
+    /// Applies the restrictions of an edit whose other parts must wait.
+    async fn restrict(&mut self, project: &Project) {
+        if self.is_restricted {
+            return;
+        }
+        let applied = async {
+            let workspace = self.workspace().await?;
+            restrictions::apply(&self.admin, project, &workspace, &mut self.position).await
+        };
+        match applied.await {
+            Ok(is_restricted) => self.is_restricted = is_restricted,
+            Err(failure) => self.screen.note(
+                "warning",
+                &format!("cannot apply the edit's restrictions: {}", failure.chain()),
+            ),
+        }
+    }
+
+    /// Completes a message about an edit that is not applied.
+    fn with_restrictions(&self, text: &str) -> String {
+        if self.is_restricted {
+            format!("{text}; {}", restrictions::IN_EFFECT)
+        } else {
+            text.to_owned()
+        }
+    }
+
+    async fn apply_project(
+        &mut self,
+        project: &mut Project,
+        mut consent: Consent,
+    ) -> Result<Plan, Interruption> {
+        self.channels.unlink_removed(project).await?;
         let mut workspace = self.workspace().await?;
         let mut is_listed = false;
         if project.unpinned().next().is_some() {
+            self.restrict(project).await;
             // Pinning runs the server's command.
-            self.confirm(&changes::before_pinning(&project, &workspace), consent)
+            self.confirm(&changes::before_pinning(project, &workspace), consent)
                 .await?;
             consent = Consent::Given;
             is_listed = true;
             // A sign-in can take minutes, and must not delay the next edit.
             let edits = self.watch.without_lock();
             let pinned = tokio::select! {
-                pinned = pinning::pin(&mut project, pinning::Which::Unpinned, self.screen) => pinned,
+                pinned = pinning::pin(project, pinning::Which::Unpinned, self.screen) => pinned,
                 () = edits.changed() => return Err(Interruption::Superseded),
             };
             self.watch.mark_lock_seen();
             pinned?;
             workspace = self.workspace().await?;
         }
-        let mut prepared = self.prepare(&project, &workspace)?;
-        if prepared.plan.needs_confirmation()
-            && consent != Consent::Given
-            && !relocation::explains_changes(self.directory, &project, &workspace)?
-        {
+        let mut prepared = self.prepare(project, &workspace)?;
+        if prepared.plan.needs_confirmation() && consent != Consent::Given {
+            self.restrict(project).await;
             self.confirm(&prepared.plan.changes, consent).await?;
             is_listed = true;
             workspace = self.workspace().await?;
-            let current = self.prepare(&project, &workspace)?;
+            let current = self.prepare(project, &workspace)?;
             if current.servers != prepared.servers {
                 return Err(Interruption::Superseded);
             }
@@ -298,7 +347,7 @@ impl<'a> Reloader<'a> {
         if !is_listed && consent == Consent::Ask {
             self.list(&prepared.plan.changes);
         }
-        self.apply(&project, &workspace, &prepared).await?;
+        self.apply(project, &workspace, &prepared).await?;
         relocation::finish(self.directory)?;
         // A lock file that another program has just replaced is not overwritten.
         if !self.watch.has_changed() && project.write_lock()? {
@@ -326,6 +375,9 @@ impl<'a> Reloader<'a> {
             Consent::Ask => {}
         }
         self.list(changes);
+        if self.is_restricted {
+            self.screen.note(TOPIC, restrictions::IN_EFFECT);
+        }
         if let Some(warning) = relocation::warning(self.directory)? {
             self.screen.note("warning", &warning);
         }
@@ -350,6 +402,9 @@ impl<'a> Reloader<'a> {
         workspace: &Workspace,
         prepared: &Prepared,
     ) -> Result<(), Failure> {
+        project
+            .require_values()
+            .unwrap_or_else(|failure| self.screen.failure(&failure));
         let sign_ins = pinning::sign_in_warnings(project).await;
         for warning in prepared.plan.warnings.iter().chain(&sign_ins) {
             self.screen.note("warning", warning);
@@ -399,16 +454,16 @@ impl<'a> Reloader<'a> {
 
     fn report(&self, detail: &str) {
         self.save_status(State::Failed, detail);
-        self.screen.note(TOPIC, detail);
+        self.screen.note(TOPIC, &self.with_restrictions(detail));
     }
 
     fn save_status(&self, state: State, detail: &str) {
         let status = Status {
             file: absolute(&self.file),
             state,
-            detail: detail.to_owned(),
+            detail: self.with_restrictions(detail),
         };
-        if let Err(error) = status.write(self.directory) {
+        if let Err(error) = status.write(self.directory, self.text) {
             self.screen.note("warning", &format!("{error:#}"));
         }
     }

@@ -1,29 +1,33 @@
-//! Resolves the paths in rules on the machine that has the project file.
+//! The paths in rules. They start at the project or the home directory, wherever those are when the tool runs.
 
-use std::{collections::BTreeSet, path::Path};
+use std::path::Path;
 
+use paths::{folders::absolute, links};
 use rules::paths::{Paths, ResolvedPath, Resolver, normalize, reject_wildcard};
 
 use crate::{loaded::Project, variables};
 
+/// Returns a path of the file in the form that is the same in every checkout.
+pub(crate) fn portable(written: &str, root: &Path) -> Result<String, String> {
+    let expanded = match written.strip_prefix("${HOME}") {
+        Some(rest) => variables::expand(&format!("~{rest}"), root)?,
+        None => variables::expand(written, root)?,
+    };
+    reject_wildcard(&expanded, written)?;
+    normalize(&expanded, written)
+}
+
 impl Resolver for Project {
-    /// Returns the path as it is written and, if it differs, without symbolic links.
     fn resolve(&self, written: &str, paths: &Paths) -> Result<ResolvedPath, String> {
         let root = &self.root;
-        let expanded = match written.strip_prefix("~/") {
-            Some(rest) => variables::expand(&format!("${{HOME}}/{rest}"), root)?,
-            None => variables::expand(written, root)?,
-        };
-        reject_wildcard(&expanded, written)?;
-        let path = root.join(expanded);
-        let mut real = path
-            .ancestors()
-            .filter_map(|it| Some(it.canonicalize().ok()?.join(path.strip_prefix(it).ok()?)));
-        let real = if paths.is_local { real.next() } else { None };
-        let mut spellings = BTreeSet::new();
-        for path in real.iter().chain([&path]) {
-            spellings.insert(normalize(&path.to_string_lossy(), written)?);
-        }
+        let normalized = portable(written, root)?;
+        // The checks below assume that the tools run in this checkout.
+        let places = links::with_targets(
+            &bridge::path_guard::anchors(Some(root)),
+            [&normalized],
+            Path::read_link,
+        );
+        let spellings: Vec<_> = absolute(&normalized, &places).collect();
         let overlaps = |it: &String| {
             let mut directories = paths.directories.iter();
             directories.any(|dir| dir.starts_with(it) || Path::new(it).starts_with(dir))
@@ -42,8 +46,8 @@ impl Resolver for Project {
             ));
         }
         Ok(ResolvedPath {
-            spellings,
-            is_missing: paths.is_local && !path.exists(),
+            normalized,
+            is_missing: paths.is_local && !spellings.iter().any(|it| Path::new(it).exists()),
         })
     }
 }

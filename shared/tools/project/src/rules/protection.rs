@@ -1,40 +1,34 @@
 //! The policies that every project has, whatever its rules. They keep an agent from granting itself more through a tool
 //! that can reach the project's files.
 
-use std::{
-    collections::BTreeSet,
-    path::{Path, PathBuf},
-};
+use std::{collections::BTreeSet, path::Path};
 
-use bridge::store::{self, Store};
-use contracts::{manifest::Effect, operations::intent::REPLY_ACTION, visible::ValueType};
+use bridge::store::{self};
+use contracts::{
+    bundle::Bundle, manifest::Effect, operations::intent::REPLY_ACTION, visible::ValueType,
+};
+use paths::protected;
 use rules::{
     arguments::{Argument, field_names},
     cedar::{AUTOMATICALLY, Policy, WITH_APPROVAL, any, literal, set},
     compile::{Compiler, Location},
+    inputs::{Reading, extend},
     report::PROTECTION_PREFIX,
+    scope::{Action, Skill},
 };
 
+use super::paths::portable;
 use crate::{
-    CONFIRMATION_CHANNEL, LOCAL_APPROVER, PRIVATE_DIRECTORY,
+    CONFIRMATION_CHANNEL, LOCAL_APPROVER,
     loaded::{Project, lock_path},
 };
 
-/// The directories and files that contain tokens and secrets.
-const SECRET_NAMES: [&str; 4] = [
-    ".control-plane",
-    PRIVATE_DIRECTORY,
-    store::DIRECTORY_NAME,
-    store::KEY_FILE_NAME,
-];
+/// The labels of the inputs.
+const WRITTEN: &str = "written_by_any_tool";
+const READ: &str = "read_by_any_tool";
 
-/// The files in which an agent could connect its client to a server directly.
-const CLIENT_FILES: [&str; 4] = [
-    ".mcp.json",
-    "mcp.json",
-    ".claude.json",
-    "claude_desktop_config.json",
-];
+/// A directory that contains this path contains the project.
+const OWN_FILE: &str = "./controlplane.yaml";
 
 /// The words in the names of tools that can replace a whole directory.
 const DIRECTORY_VERBS: [&str; 4] = ["move", "rename", "delete", "copy"];
@@ -44,15 +38,23 @@ const ARGUMENTS_MAX: usize = 16;
 
 pub(super) struct Protections<'a, 'c> {
     pub project: &'a Project,
+    pub active: &'a Bundle,
     pub compiler: &'a mut Compiler<'c>,
 }
 
 impl Protections<'_, '_> {
     pub(super) fn add_all(&mut self) {
-        let root = &self.project.root;
+        let secrets = secrets();
+        let settings = &secrets | &self.settings();
+        let containers = [OWN_FILE, paths::CREDENTIALS];
+        // No policy tests the exceptions. A longer name hides the shorter one that it starts with.
+        let exceptions = protected::WORKTREES
+            .into_iter()
+            .chain([protected::PLANS])
+            .map(anywhere);
+        let known: BTreeSet<_> = settings.iter().cloned().chain(exceptions).collect();
         let mut writes = BTreeSet::new();
         let mut reads = BTreeSet::new();
-        let credentials = self.reachable_credentials();
         for skill in self
             .compiler
             .context
@@ -60,124 +62,142 @@ impl Protections<'_, '_> {
             .iter()
             .filter(|it| it.paths.is_local)
         {
-            let reaches_secrets = skill.paths.directories.iter().any(|directory| {
-                root.starts_with(directory) || credentials.iter().any(|it| overlap(it, directory))
-            });
-            let base = match self.compiler.context.location {
-                Location::Local => skill.paths.base.as_ref().unwrap_or(root).as_path(),
-                Location::Remote => Path::new("/"),
-            };
+            let reaches_secrets = self.reaches_secrets(skill);
             for action in &skill.actions {
-                let (label, inputs) = match action.tool.effect {
-                    Effect::Read if reaches_secrets => ("read", &mut reads),
-                    Effect::Read => continue,
-                    Effect::Write | Effect::External | Effect::Money | Effect::Irreversible => {
-                        ("written", &mut writes)
-                    }
-                };
-                let schema = &action.listed.input;
-                let arguments = field_names(schema)
-                    .into_iter()
-                    .filter_map(|it| Argument::find(schema, it));
-                for argument in arguments.filter(Argument::is_path).take(ARGUMENTS_MAX) {
-                    let reading = (ValueType::Path, Some(base.display().to_string()));
-                    let label = format!("{label} by any tool");
-                    inputs.insert(self.compiler.inputs.add(
-                        &label,
-                        reading,
-                        action.tool.name(),
-                        argument.pointer,
-                    ));
+                if action.tool.effect != Effect::Read {
+                    writes.extend(self.add_input(WRITTEN, (skill, action), &known));
+                } else if reaches_secrets {
+                    reads.extend(self.add_input(READ, (skill, action), &secrets));
                 }
             }
         }
+        let is_under = |input: &str, folders| {
+            format!(
+                "context.inputs.{input}.mayBeUnder.containsAny({})",
+                set(folders)
+            )
+        };
         for input in writes {
-            let test = self.protected_paths(&format!("context.inputs.{input}"), &credentials);
+            let is_move = any(DIRECTORY_VERBS.map(|it| format!("resource.name like \"*{it}*\"")));
+            let replaces = format!(
+                "({is_move} && context.inputs.{input}.mayContain.containsAny({}))",
+                set(containers)
+            );
             self.add_high_risk(
                 &input,
-                &test,
-                "the call could change the control plane's own configuration",
+                &any([is_under(&input, &settings), replaces]),
+                "the call could change the configuration of the control plane or of an agent",
             );
         }
         for input in reads {
-            let value = format!("context.inputs.{input}");
-            let mut tests = vec![format!("{value}.parts.containsAny({})", set(SECRET_NAMES))];
-            if self.compiler.context.location == Location::Local {
-                tests.extend(is_within(&value, credentials.iter().cloned()));
-            }
             self.add_high_risk(
                 &input,
-                &any(tests),
+                &is_under(&input, &secrets),
                 "the call could read the control plane's tokens",
             );
         }
-        if self.compiler.context.location == Location::Local {
-            self.add_confirmation();
-        }
+        self.add_confirmation();
         if !self.project.file.channels.is_empty() {
             self.add_public_replies();
         }
     }
 
-    /// Returns the paths of the credential store and its key that are in a tool's directories, with and without symbolic links.
-    fn reachable_credentials(&self) -> BTreeSet<PathBuf> {
-        let skills = &self.compiler.context.skills;
-        let mut paths = BTreeSet::new();
-        for path in Store::from_environment().paths() {
-            // The store may not exist yet.
-            let resolve =
-                |it: &Path| Some(it.canonicalize().ok()?.join(path.strip_prefix(it).ok()?));
-            let resolved = path
-                .ancestors()
-                .find_map(resolve)
-                .map(|it| it.components().collect::<PathBuf>());
-            let spellings: Vec<_> = resolved.into_iter().chain([path]).collect();
-            let mut directories = skills.iter().flat_map(|it| &it.paths.directories);
-            if directories.any(|directory| spellings.iter().any(|it| overlap(it, directory))) {
-                paths.extend(spellings);
-            }
-        }
-        paths
+    /// Makes all paths of an action visible. Returns the input's name, unless the action has none.
+    fn add_input(
+        &mut self,
+        label: &str,
+        (skill, action): (&Skill, &Action),
+        folders: &BTreeSet<String>,
+    ) -> Option<String> {
+        let schema = &action.listed.input;
+        let arguments = field_names(schema)
+            .into_iter()
+            .filter_map(|it| Argument::find(schema, it));
+        let mut pointers: Vec<_> = arguments
+            .filter(Argument::is_path)
+            .map(|it| it.pointer)
+            .collect();
+        // Nested paths are found by their meaning. An attachment is not written.
+        pointers.extend(
+            action
+                .path_arguments()
+                .filter(|it| it.matches('/').count() > 1 && action.tool.effect != Effect::External),
+        );
+        pointers.first()?;
+        let base = skill
+            .paths
+            .portable_base
+            .as_deref()
+            .unwrap_or(paths::PROJECT);
+        let reading = Reading {
+            label,
+            kind: ValueType::Path,
+            base: Some(base.to_owned()),
+            except: BTreeSet::new(),
+        };
+        let (name, input) = self.compiler.inputs.entry(reading);
+        extend(
+            &mut input.from,
+            &action.tool.name(),
+            pointers.into_iter().take(ARGUMENTS_MAX),
+        );
+        extend(&mut input.restricted, skill.key.as_str(), folders.clone());
+        Some(name)
     }
 
-    fn protected_paths(&self, value: &str, credentials: &BTreeSet<PathBuf>) -> String {
+    /// Only the machine that runs a server can tell what its absolute directories contain. Others keep what it found.
+    fn reaches_secrets(&self, skill: &Skill) -> bool {
+        let root = &self.project.root;
+        if self
+            .project
+            .entries()
+            .any(|it| *it.name == skill.name && it.names_project())
+        {
+            return true;
+        }
+        if self.compiler.context.location == Location::Remote {
+            let mut inputs = self.active.visible.iter().filter(|it| it.0.contains(READ));
+            return inputs.any(|(_, input)| {
+                skill
+                    .actions
+                    .iter()
+                    .any(|it| input.from.contains_key(&it.tool.name()))
+            });
+        }
+        let credentials = bridge::path_guard::anchors(None)
+            .remove(paths::CREDENTIALS)
+            .unwrap_or_default();
+        skill.paths.directories.iter().any(|directory| {
+            root.starts_with(directory)
+                || credentials
+                    .iter()
+                    .any(|it| directory.starts_with(it) || Path::new(it).starts_with(directory))
+        })
+    }
+
+    fn settings(&self) -> BTreeSet<String> {
         let project = self.project;
         let own = [project.source.path.clone(), lock_path(&project.source.path)];
-        let own = own
-            .iter()
-            .filter_map(|it| Some(it.file_name()?.to_str()?.to_lowercase()));
-        let usual = [crate::FILE_NAME, crate::LOCK_NAME]
-            .into_iter()
-            .chain(SECRET_NAMES)
-            .chain(CLIENT_FILES);
-        let names: BTreeSet<_> = own.chain(usual.map(str::to_owned)).collect();
-        let mut tests = vec![format!("{value}.parts.containsAny({})", set(names))];
-        if self.compiler.context.location == Location::Remote {
-            return any(tests);
-        }
+        let own = own.iter().filter_map(|it| it.file_name()?.to_str());
         let tools = project.file.tools.values();
-        let referenced = tools.flat_map(|it| [&it.functions, &it.openapi, &it.imported]);
-        let referenced = referenced.chain([&project.file.cedar]).flatten();
-        let referenced = referenced.map(|it| project.root.join(it));
-        tests.extend(is_within(
-            value,
-            referenced.chain(credentials.iter().cloned()),
-        ));
-        let is_move = any(DIRECTORY_VERBS.map(|it| format!("resource.name like \"*{it}*\"")));
-        let ancestors = credentials
-            .iter()
-            .chain([&project.root])
-            .flat_map(|it| it.ancestors());
-        let ancestors = set(ancestors.map(Path::to_string_lossy));
-        tests.push(format!("({is_move} && {ancestors}.contains({value}.text))"));
-        any(tests)
+        let referenced = tools
+            .flat_map(|it| [&it.functions, &it.openapi, &it.imported])
+            .chain([&project.file.cedar])
+            .flatten();
+        let referenced = referenced.filter_map(|it| portable(it.to_str()?, &project.root).ok());
+        let named = own.chain(protected::SETTINGS).map(anywhere);
+        named
+            .chain(protected::MANAGED.map(paths::normalize))
+            .chain(referenced)
+            .chain([OWN_FILE.to_owned()])
+            .collect()
     }
 
     fn add_high_risk(&mut self, input: &str, test: &str, reason: &str) {
         let policy = Policy {
             id: format!(
                 "{PROTECTION_PREFIX}files-{}",
-                input.split('_').next().unwrap_or(input)
+                input.rsplit('_').next().unwrap_or(input)
             ),
             annotations: vec![("reason", reason.to_owned()), ("risk", "high".to_owned())],
             is_permit: false,
@@ -185,6 +205,7 @@ impl Protections<'_, '_> {
             resource: "resource".to_owned(),
             when: vec![format!("context has inputs.{input} && {test}")],
             unless: Vec::new(),
+            labels: Vec::new(),
         };
         self.compiler.add(&policy, None);
     }
@@ -209,7 +230,7 @@ impl Protections<'_, '_> {
                 "context has channel && context.channel like \"*{}\"",
                 channels::PUBLIC_SUFFIX
             )],
-            unless: Vec::new(),
+            unless: Vec::new(), labels: Vec::new(),
         };
         self.compiler.add(&policy, None);
     }
@@ -227,20 +248,22 @@ impl Protections<'_, '_> {
             action: WITH_APPROVAL,
             resource: "resource == SkillAction::\"core.echo/echo\"".to_owned(),
             when: vec![format!("context has channel && context.channel == {}", literal(CONFIRMATION_CHANNEL))],
-            unless: Vec::new(),
+            unless: Vec::new(), labels: Vec::new(),
         };
         self.compiler.add(&policy, None);
     }
 }
 
-fn overlap(one: &Path, other: &Path) -> bool {
-    one.starts_with(other) || other.starts_with(one)
+fn anywhere(name: &str) -> String {
+    paths::normalize(&format!("{}/{name}", paths::ANYWHERE))
 }
 
-/// Returns the test whether `value` is in one of the paths, or `None` if there are none.
-fn is_within(value: &str, paths: impl Iterator<Item = PathBuf>) -> Option<String> {
-    let paths: Vec<_> = paths
-        .filter_map(|it| policy::overlay::path::normalize(it.to_str()?, None).ok())
-        .collect();
-    (!paths.is_empty()).then(|| format!("{value}.within.containsAny({})", set(paths)))
+fn secrets() -> BTreeSet<String> {
+    let names = protected::SECRETS
+        .into_iter()
+        .chain([store::DIRECTORY_NAME, store::KEY_FILE_NAME]);
+    names
+        .map(anywhere)
+        .chain([paths::CREDENTIALS.to_owned()])
+        .collect()
 }

@@ -12,7 +12,7 @@ use contracts::{
     rule::{Condition, Rule, Tests, Text},
     wording::format_money,
 };
-use policy::overlay::path::normalize;
+use paths::argument::normalize;
 use rules::arguments::Argument;
 use serde_json::{Value, json};
 use url::Url;

@@ -6,7 +6,7 @@ use bridge::file::{Process, Setting};
 use rules::paths::Paths;
 
 use super::Entry;
-use crate::{file::CommandLine, source::Problem, variables};
+use crate::{file::CommandLine, rules::paths::portable, source::Problem, variables};
 
 /// Returns whether a word of a command names the reference filesystem server. All later words are its directories.
 pub fn is_filesystem_server(word: &str) -> bool {
@@ -97,12 +97,31 @@ impl Entry<'_> {
             (None, [only]) if is_confined => Some(only.clone()),
             (None, _) => None,
         };
+        let written = self.tool.directory.as_ref().or(words.last());
+        let portable_base = base
+            .as_ref()
+            .and(written)
+            .and_then(|it| portable(it, self.root).ok());
         Paths {
+            portable_base,
             is_local: self.tool.command.is_some(),
             base,
             directories,
             is_confined,
         }
+    }
+
+    /// Returns whether the command names the project's directory, one of its parents or the home directory.
+    pub(crate) fn names_project(&self) -> bool {
+        let words = self.words().unwrap_or_default();
+        let mut paths = words
+            .iter()
+            .skip(1)
+            .filter_map(|it| portable(it, self.root).ok());
+        paths.any(|it| {
+            it.split('/')
+                .all(|name| matches!(name, "" | "." | ".." | "~"))
+        })
     }
 
     pub(super) fn process(&self) -> Result<Process, Problem> {
@@ -155,6 +174,7 @@ impl Entry<'_> {
         Ok(Process {
             command,
             directory: Some(paths.base.unwrap_or_else(|| self.root.to_owned())),
+            project: Some(self.root.to_owned()),
             environment,
             personal: self.tool.personal.clone(),
         })

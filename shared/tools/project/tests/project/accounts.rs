@@ -65,7 +65,9 @@ fn the_store_and_its_key_are_protected_from_a_tool_that_reaches_them() {
     let files = Files::new();
     let plan = Plan::new(&pinned(&files, "command: x /"), &workspace()).unwrap();
     let policies = json!(plan.bundle.policies).to_string();
+    assert!(policies.contains(paths::CREDENTIALS), "{policies}");
+    let places = &plan.bundle.places[paths::CREDENTIALS];
     for path in bridge::store::Store::from_environment().paths() {
-        assert!(policies.contains(path.to_str().unwrap()), "{policies}");
+        assert!(places.contains(path.to_str().unwrap()), "{places:?}");
     }
 }

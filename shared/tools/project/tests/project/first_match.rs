@@ -51,15 +51,31 @@ struct Call {
     mode: Option<&'static str>,
     agent: &'static str,
     user: Option<&'static str>,
+    route: Route,
     minor: i64,
     is_over_limits: bool,
+}
+
+/// How the control plane learns who the user is.
+#[derive(Debug, Clone, Copy, PartialEq)]
+enum Route {
+    Task,
+    OwnToken,
+    Channel,
+}
+
+impl Call {
+    /// A user with a token, or in a channel, calls without an agent.
+    fn person(&self) -> Option<&'static str> {
+        self.user.filter(|_| self.route != Route::Task)
+    }
 }
 
 prop_compose! {
     fn rule()(
         decision in select(&["allow", "ask", "deny"][..]),
         tools in select(&["*", "files", "files/read*", "files/read", "files/write", "files/remove", "mail/send", "bank/pay"][..]),
-        under in weighted(0.4, select(&["/data", "/data/drafts", "/other"][..])),
+        under in weighted(0.4, select(&["./data", "data/drafts", "./x/../other"][..])),
         domain in weighted(0.2, select(&["example.com", "mail.example.com"][..])),
         max in weighted(0.2, 0..3_i64),
         mode in weighted(0.2, select(&["add", "replace"][..])),
@@ -96,10 +112,11 @@ prop_compose! {
         mode in weighted(0.8, select(&["add", "replace", "keep"][..])),
         agent in select(&["first", "second"][..]),
         user in weighted(0.6, select(&["customer", "stranger"][..])),
+        route in select(&[Route::Task, Route::OwnToken, Route::Channel][..]),
         minor in select(&[1, 2000, 2001][..]),
         is_over_limits in prop::bool::weighted(0.3),
     ) -> Call {
-        Call { tool, path, to, count, mode, agent, user, minor, is_over_limits }
+        Call { tool, path, to, count, mode, agent, user, route, minor, is_over_limits }
     }
 }
 
@@ -146,8 +163,9 @@ impl Rule {
                 .only
                 .is_none_or(|it| (it == "reads") == (TOOLS[call.tool].1 == "read"))
             && self.under.is_none_or(|folder| {
-                call.path
-                    .is_some_and(|it| std::path::Path::new(it.1).starts_with(folder))
+                call.path.is_some_and(|it| {
+                    std::path::Path::new(it.1).starts_with(paths::normalize(&format!("/{folder}")))
+                })
             })
             && self
                 .domain
@@ -156,7 +174,9 @@ impl Rule {
                 .max
                 .is_none_or(|max| call.count.is_some_and(|it| it <= max))
             && self.mode.is_none_or(|it| call.mode == Some(it))
-            && self.agent.is_none_or(|it| call.agent == it)
+            && self
+                .agent
+                .is_none_or(|it| call.agent == it && call.person().is_none())
             && self.user.is_none_or(|it| call.user == Some(it))
             && self
                 .amount
@@ -187,8 +207,17 @@ fn evaluate(rules: &[Rule], call: &Call, default: Verdict) -> Outcome {
 
 fn decide(plan: &Plan, survey: &Survey<'_>, call: &Call) -> Outcome {
     let tool = Tool::of(&workspace().actions[call.tool]);
+    let root = plan
+        .bundle
+        .places
+        .get(".")
+        .and_then(BTreeSet::first)
+        .map_or("", String::as_str);
     let arguments = [
-        ("/path", json!(call.path.map(|it| it.0))),
+        (
+            "/path",
+            json!(call.path.map(|it| format!("{root}{}", it.0))),
+        ),
         ("/to", json!(call.to)),
         ("/count", json!(call.count)),
         ("/mode", json!(call.mode)),
@@ -199,8 +228,17 @@ fn decide(plan: &Plan, survey: &Survey<'_>, call: &Call) -> Outcome {
         arguments: arguments
             .map(|(at, value)| (at.to_owned(), value))
             .collect(),
-        principal: Some((ActorType::Agent, call.agent.to_owned())),
-        end_user: call.user.map(str::to_owned),
+        principal: Some(
+            call.person()
+                .map_or((ActorType::Agent, call.agent.to_owned()), |it| {
+                    (ActorType::User, it.to_owned())
+                }),
+        ),
+        end_user: call
+            .user
+            .filter(|_| call.route != Route::OwnToken)
+            .map(str::to_owned),
+        via: (call.route == Route::Channel).then(|| "channel-chat".to_owned()),
         amount: tool.moves_money().then(|| Amount {
             minor: call.minor,
             currency: "EUR".to_owned(),
@@ -305,6 +343,16 @@ static WITHOUT_RULES: std::sync::LazyLock<(Plan, Engine)> = std::sync::LazyLock:
     (plan, engine)
 });
 
+fn with_unrelated_rules_swapped(mut rules: Vec<Rule>) -> Vec<Rule> {
+    for index in 1..rules.len() {
+        let servers = [index - 1, index].map(|it| rules[it].tools.split('/').next().unwrap());
+        if servers[0] != servers[1] && !servers.contains(&"*") {
+            rules.swap(index - 1, index);
+        }
+    }
+    rules
+}
+
 fn check_random_rules(cases: u32) {
     let config = Config {
         cases,
@@ -321,9 +369,17 @@ fn check_random_rules(cases: u32) {
         let (empty, default_engine) = &*WITHOUT_RULES;
         let (plan, kept) = compile(&rules);
         let engine = Engine::load(&plan.bundle).unwrap();
-        let [without_rules, with_rules] =
-            [default_engine, &engine].map(|it| Survey::new(it, |_| true));
+        // Each compilation is in another directory.
+        let (moved, _) = compile(&with_unrelated_rules_swapped(kept.clone()));
+        let moved_engine = Engine::load(&moved.bundle).unwrap();
+        prop_assert!(moved.bundle.visible.keys().eq(plan.bundle.visible.keys()));
+        let [without_rules, with_rules, with_moved] =
+            [default_engine, &engine, &moved_engine].map(|it| Survey::new(it, |_| true));
         for call in &calls {
+            prop_assert_eq!(
+                decide(&moved, &with_moved, call),
+                decide(&plan, &with_rules, call)
+            );
             let default = decide(empty, &without_rules, call).0;
             prop_assert_eq!(
                 decide(&plan, &with_rules, call),

@@ -191,12 +191,14 @@ export function ConditionFields({
               value={row.operator}
               change={(operator) => edit({ operator })}
             />
-            <Input
-              label={`Value ${number}`}
-              placeholder="Value"
-              value={row.value}
-              change={(value) => edit({ value })}
-            />
+            {row.operator !== 'any' && (
+              <Input
+                label={`Value ${number}`}
+                placeholder={row.operator === 'sql' ? 'read or write' : 'Value'}
+                value={row.value}
+                change={(value) => edit({ value })}
+              />
+            )}
             <Remove
               label={`Remove condition ${number}`}
               remove={() => change({ conditions: replaced(conditions, index) })}

@@ -2,7 +2,7 @@ import { allPages, invoke } from '../../api/invoke';
 import type { Json } from '../../api/json';
 import type { ActionSummary } from '../../api/types';
 import { sentenceCase } from '../../model/labels';
-import { compareActions, describeIssue, EFFECTS, isLowering, type Manifest } from '../../model/manifest';
+import { compareActions, describeIssue, EFFECTS, type Manifest } from '../../model/manifest';
 import { Diff } from '../../parts/diff';
 import { FormDialog, TextField, type Values } from '../../parts/form-dialog';
 import { useLoad } from '../../parts/load';
@@ -34,7 +34,7 @@ export function InstallSkill({ manifest, onDone, close }: Props) {
   }));
   const { report, installed = [] } = review.value ?? {};
   const issues = report?.issues ?? [];
-  const needsReason = issues.length > 0 && issues.every(isLowering);
+  const needsReason = issues.length > 0 && issues.every((it) => it.isLowering);
   const isInstallable = report?.verified || needsReason;
   const install = async ({ text }: Values) => {
     const result = await invoke('skill.install', {

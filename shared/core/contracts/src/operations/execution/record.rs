@@ -145,6 +145,8 @@ message! {
         tier: RiskTier,
         /// The reasons for the verdict.
         reasons: Vec<String>,
+        /// What rules and budgets contributed to the verdict, as codes with values.
+        causes: Vec<crate::facts::VerdictCause>,
         /// Present if the step would require approval without trial mode.
         trial: bool,
         /// Present if the end user's confirmation replaces an approval.

@@ -53,9 +53,9 @@ pub(super) fn check_current(
         for selector in &selectors {
             let visible = policy
                 .bundle
-                .visible
-                .values()
-                .filter_map(|it| it.from.get(selector));
+                .all_visible()
+                .flat_map(|(_, it)| [&it.from, &it.others])
+                .filter_map(|it| it.get(selector));
             protected.extend(names(visible.flatten()));
             let sensitive = policy.bundle.tasks.sensitive_inputs.get(selector);
             protected.extend(names(sensitive.into_iter().flat_map(BTreeMap::keys)));

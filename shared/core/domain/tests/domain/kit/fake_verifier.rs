@@ -131,6 +131,7 @@ impl FakeVerifier {
             confirmable: None,
             waived: None,
             denied_by: Vec::new(),
+            causes: Vec::new(),
         }
     }
 

@@ -116,6 +116,10 @@ pub(super) fn combine(
         confirmation: None,
         confirmable: None,
         waived: deciding().find_map(|it| it.verdict.waived.clone()),
+        causes: deciding()
+            .next()
+            .map(|it| it.verdict.causes.clone())
+            .unwrap_or_default(),
         denied_by: denied_by.into_iter().cloned().collect(),
     };
     (combined, rules)

@@ -2,12 +2,14 @@
 
 use client::failure::Failure;
 use contracts::ids::SkillKey;
+use host::clock::{Ambient as _, System};
 use local::up::project::{
     new_workspace,
     pinning::{self, Which, pin},
     prepared::{self, Checked},
 };
 use project::{
+    examples::Evaluator,
     loaded::Project,
     plan::Plan,
     workspace::{Location, Workspace},
@@ -24,6 +26,8 @@ use crate::{
 pub struct Args {
     #[command(flatten)]
     project: ProjectArgs,
+    #[command(flatten)]
+    call: super::one_call::Args,
     /// Ask all servers for their tools again, and update the lock file
     #[arg(long)]
     update: bool,
@@ -35,11 +39,12 @@ pub struct Args {
     sign_in: Option<SkillKey>,
 }
 
-pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
-    let screen = global.screen();
-    let notes = screen.with_notes_to_stderr();
+/// Reads the project, and lists the tools that are not known yet.
+async fn load(args: &Args, global: &GlobalArgs) -> Result<Project, Failure> {
+    let notes = global.screen().with_notes_to_stderr();
     let file = &args.project.file;
     let mut project = Project::load(file)?;
+    project.require_values()?;
     if let Some(name) = &args.sign_in {
         Box::pin(pinning::sign_in_again(&mut project, name, notes)).await?;
     }
@@ -64,16 +69,24 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
             pinning::describe_functions(&directory, notes).await?;
         }
     }
-    let live = if is_supervised {
+    Ok(project)
+}
+
+pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
+    let screen = global.screen();
+    let file = &args.project.file;
+    let project = Box::pin(load(&args, global)).await?;
+    let live = if super::is_supervised(global, file) {
         fetch(global).await?
     } else {
         None
     };
     let is_live = live.is_some();
     let plan = Plan::new(&project, &live.unwrap_or_else(new_workspace))?;
-    if !plan.ineffective.is_empty() {
-        return Err(project.source.failure(&plan.ineffective));
+    if args.call.is_present() {
+        return args.call.run(&project, &plan, is_live, screen);
     }
+    verify(&project, &plan)?;
     prepared::destinations(&project, false, Checked::Fields)?;
     let mut warnings = plan.warnings.clone();
     if !args.locked {
@@ -109,7 +122,13 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
         } else {
             "; `up` has not applied this version yet: see `controlplane status`"
         };
-        let rules = count(project.file.rules.len() as u64, "rule");
+        let mut rules = count(project.file.rules.len() as u64, "rule");
+        if !project.file.examples.is_empty() {
+            rules = format!(
+                "{rules}, {} as expected",
+                count(project.file.examples.len() as u64, "example")
+            );
+        }
         lines.push(format!(
             "{}  {}, {rules}{state}",
             screen.success("valid"),
@@ -118,6 +137,18 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
         lines.join("\n")
     });
     Ok(())
+}
+
+/// Fails for a rule without effect, and for an example with another verdict than expected.
+fn verify(project: &Project, plan: &Plan) -> Result<(), Failure> {
+    let mut problems = plan.ineffective.clone();
+    if !project.file.examples.is_empty() {
+        problems.extend(Evaluator::new(project, plan, System.now())?.failures());
+    }
+    if problems.is_empty() {
+        return Ok(());
+    }
+    Err(project.source.failure(&problems))
 }
 
 /// Returns `None` if the control plane is not running.

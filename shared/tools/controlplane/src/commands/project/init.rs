@@ -63,7 +63,7 @@ pub fn run(args: &Args, global: &GlobalArgs) -> Result<(), Failure> {
             screen.note("note", note);
         }
     } else {
-        draft.keep_only(&Source::read(file)?.parse()?);
+        draft.keep_only(&Source::read(file)?.parse()?.0);
         if draft.converted.iter().all(Vec::is_empty) {
             let text = format!(
                 "{} already exists, and no client bypasses it: run `controlplane up`",

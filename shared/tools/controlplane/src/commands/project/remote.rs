@@ -19,6 +19,7 @@ use project::{
     apply::{Applier, Host},
     loaded::Project,
     plan::Plan,
+    restrictions,
     workspace::{Location, Workspace},
 };
 use serde_json::json;
@@ -62,9 +63,16 @@ pub struct Apply {
     /// First make the workspace trust that key, and generate the key if its file does not exist
     #[arg(long, requires = "key")]
     trust: bool,
+    /// Absolute directory of the project on the hosts that run the tools, if `bridge project` cannot record it; repeatable
+    #[arg(long, value_name = "DIR", value_parser = parse_directory)]
+    directory: Vec<String>,
     /// Skip the confirmation prompt; required with `--json` or without a terminal
     #[arg(long, short)]
     yes: bool,
+}
+
+fn parse_directory(text: &str) -> Result<String, &'static str> {
+    paths::argument::normalize(text, None)
 }
 
 struct Comparison {
@@ -76,14 +84,27 @@ struct Comparison {
 
 impl Comparison {
     /// Also prints the changes.
-    async fn new(file: &Path, location: Location, global: &GlobalArgs) -> Result<Self, Failure> {
+    async fn new(
+        file: &Path,
+        location: Location,
+        directories: &[String],
+        global: &GlobalArgs,
+    ) -> Result<Self, Failure> {
         let project = Project::load(file)?;
+        project.require_values()?;
         if location == Location::Remote {
             local::up::project::pinning::require_current_functions(&project)?;
         }
         let session = global.session("admin")?;
         let workspace = Workspace::fetch(&session.api, location, None).await?;
-        let plan = Plan::new(&project, &workspace)?;
+        let mut placed = workspace.clone();
+        if !directories.is_empty() {
+            placed.bundle.places.insert(
+                paths::PROJECT.to_owned(),
+                directories.iter().cloned().collect(),
+            );
+        }
+        let plan = Plan::new(&project, &placed)?;
         let screen = session.screen;
         screen.print_json_page(&json!({ "changes": plan.changes, "warnings": plan.warnings }));
         for warning in &plan.warnings {
@@ -116,7 +137,7 @@ pub async fn diff(args: Diff, global: &GlobalArgs) -> Result<(), Failure> {
         plan,
         workspace,
         ..
-    } = Comparison::new(file, location, global).await?;
+    } = Comparison::new(file, location, &[], global).await?;
     if plan.changes.is_empty() {
         return Ok(());
     }
@@ -135,6 +156,60 @@ pub async fn apply(args: Apply, global: &GlobalArgs) -> Result<(), Failure> {
         let message = "`up` applies this file whenever you save it: see `controlplane status`, or select another control plane with `--context`";
         return Err(Failure::Usage(message.to_owned()));
     }
+    let mut consent = args.yes.then_some(true);
+    let result = Box::pin(apply_all(&args, &mut consent, global)).await;
+    if result.is_err()
+        && consent != Some(false)
+        && let Err(failure) = Box::pin(restrict(file, consent.is_some(), global)).await
+    {
+        global.screen().with_notes_to_stderr().note(
+            "warning",
+            &format!(
+                "the file's restrictions are not applied: {}",
+                failure.chain()
+            ),
+        );
+    }
+    result
+}
+
+/// Applies the restrictions of a file that cannot be applied as a whole. The caller reports why it cannot.
+async fn restrict(file: &Path, has_consent: bool, global: &GlobalArgs) -> Result<(), Failure> {
+    let Ok(project) = Project::load(file) else {
+        return Ok(());
+    };
+    let Ok(Session { api, screen, .. }) = global.session("admin") else {
+        return Ok(());
+    };
+    let workspace = Workspace::fetch(&api, Location::Remote, None).await?;
+    if !has_consent {
+        let has_demotions = !restrictions::demotions(&project, &workspace).is_empty();
+        if restrictions::bundle(&project, &workspace)
+            .is_none_or(|it| it.pending.is_none() && !has_demotions)
+        {
+            return Ok(());
+        }
+        let question = "the file cannot be applied as a whole: apply only its restrictions";
+        terminal::prompt::confirm(screen, question, "nothing was changed", "apply them")?;
+    }
+    let mut position = None;
+    if restrictions::apply(&api, &project, &workspace, &mut position).await? {
+        client::calls::policy(&api, None, position).await?;
+        screen.with_notes_to_stderr().note(
+            "note",
+            &format!("the edit is incomplete, but {}", restrictions::IN_EFFECT),
+        );
+    }
+    Ok(())
+}
+
+/// Sets `consent` once the user has answered.
+async fn apply_all(
+    args: &Apply,
+    consent: &mut Option<bool>,
+    global: &GlobalArgs,
+) -> Result<(), Failure> {
+    let file = &args.project.file;
     if args.trust
         && let Some(key) = &args.key
     {
@@ -145,14 +220,20 @@ pub async fn apply(args: Apply, global: &GlobalArgs) -> Result<(), Failure> {
         project,
         workspace,
         plan,
-    } = Comparison::new(file, Location::Remote, global).await?;
+    } = Comparison::new(file, Location::Remote, &args.directory, global).await?;
     let screen = session.screen;
     if !plan.changes.is_empty() && !args.yes {
         let question = format!("apply this to workspace `{}`", session.api.workspace);
-        terminal::prompt::confirm(screen, &question, "nothing was changed", "apply the file")?;
+        let answer =
+            terminal::prompt::confirm(screen, &question, "nothing was changed", "apply the file");
+        *consent = Some(answer.is_ok());
+        answer?;
     }
     let host = RemoteHost {
-        key: args.key.or_else(|| publisher_key(global, DEVELOPMENT).ok()),
+        key: args
+            .key
+            .clone()
+            .or_else(|| publisher_key(global, DEVELOPMENT).ok()),
         trust: &workspace.bundle.trust,
         root: &project.root,
         screen,
@@ -284,6 +365,18 @@ impl Host for RemoteHost<'_> {
                 &format!("the token of `{id}` is in {}", file.display()),
             );
         }
+        Ok(())
+    }
+
+    fn set_roles(
+        &self,
+        id: &PrincipalId,
+        roles: &std::collections::BTreeSet<contracts::registry::Role>,
+    ) -> Result<(), Failure> {
+        self.warn(&format!(
+            "`apply` cannot edit the principals file: give `{id}` the roles {} there",
+            json!(roles)
+        ));
         Ok(())
     }
 

@@ -326,6 +326,7 @@ async fn describe_mcp(
             let valid = access.personal.validate(true, None);
             valid.map_err(|it| Failure::Usage(it.to_string()))?;
             McpServer::Process(Process {
+                project: None,
                 command: words,
                 directory: None,
                 environment: settings

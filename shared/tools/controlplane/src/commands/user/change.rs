@@ -14,12 +14,12 @@ use domain::{
     principal::{administrators::manages_users, version_of},
     version,
 };
+use ops::principals_file::{Location, permissions_of};
 use serde_json::json;
 use terminal::session::GlobalArgs;
 
 use super::{
     confirmation::confirm,
-    file::{Location, permissions_of},
     require_permissions,
     target::{self, Target, TargetArgs},
 };

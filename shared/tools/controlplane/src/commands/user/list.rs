@@ -9,14 +9,12 @@ use contracts::{
     principal::PrincipalSource, time::Timestamp,
 };
 use domain::principal::version_of;
+use ops::principals_file::permissions_of;
 use serde::Serialize;
 use serde_json::json;
 use terminal::{screen::sanitize_text, session::GlobalArgs};
 
-use super::{
-    file::permissions_of,
-    target::{self, Target},
-};
+use super::target::{self, Target};
 
 #[derive(Clone, Serialize)]
 #[serde(rename_all = "camelCase")]

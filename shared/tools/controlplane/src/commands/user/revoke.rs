@@ -11,6 +11,7 @@ use contracts::{
     registry::OperationName,
 };
 use host::clock::{Ambient as _, System};
+use ops::principals_file::Location;
 use serde_json::json;
 use terminal::{
     screen::{count, shell_quote},
@@ -19,7 +20,7 @@ use terminal::{
 
 use super::{
     confirmation::confirm,
-    file::Location,
+    file::belongs_to_context,
     password_file,
     target::{self, Target, TargetArgs},
 };
@@ -135,7 +136,7 @@ async fn revoke_in_file(
         );
     }
     let password = password_file(&location.workspace, id);
-    if location.belongs_to_context(global) {
+    if belongs_to_context(location, global) {
         // A later user with this name must get a new password. `up` may be stopped, or may have deleted it already.
         let _ = fs::remove_file(global.context_sibling("secrets").join(password));
     } else {

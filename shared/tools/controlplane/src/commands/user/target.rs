@@ -9,9 +9,8 @@ use contracts::{
     principal::PrincipalSource,
     registry::OperationName,
 };
+use ops::principals_file::Location;
 use terminal::session::GlobalArgs;
-
-use super::file::Location;
 
 /// Options that select the principals file and a workspace in it.
 #[derive(Debug, clap::Args)]

@@ -1,6 +1,6 @@
 //! Signs with the development key, and makes the project's people and agents available to `--as`.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::Context as _;
 use client::{
@@ -12,9 +12,10 @@ use contracts::{
     bundle::DEVELOPMENT,
     ids::{PrincipalId, WorkspaceId},
     manifest::SkillManifest,
+    registry::Role,
 };
 use domain::catalogue::Catalogue;
-use ops::{backup::tokens, broker::BrokerSettings};
+use ops::{backup::tokens, broker::BrokerSettings, principals_file::Location};
 use project::{apply::Host, record::Record};
 use skills::signature::Validity;
 use terminal::screen::Screen;
@@ -37,6 +38,19 @@ impl Host for LocalHost<'_> {
         let mut context = Context::read(&self.directory.context())?;
         set_token(&mut context.identities, id, token);
         Ok(context.write(&self.directory.context())?)
+    }
+
+    fn set_roles(&self, id: &PrincipalId, roles: &BTreeSet<Role>) -> Result<(), Failure> {
+        let location = Location {
+            file: self.directory.principals(),
+            workspace: Context::read(&self.directory.context())?.workspace,
+        };
+        location.edit(id, |credentials| {
+            for credential in credentials {
+                credential.roles.clone_from(roles);
+            }
+            Ok(())
+        })
     }
 
     fn warn(&self, text: &str) {

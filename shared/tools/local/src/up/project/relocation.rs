@@ -1,12 +1,10 @@
-//! A project that a restore finds in another directory. Its rules contain absolute paths, so it would look edited.
+//! A project after a restore, whose file may be older than what was restored.
 
 use std::{fs, io, path::PathBuf};
 
 use anyhow::Context as _;
 use client::secrets::{read_json, write_private_json};
-use project::{loaded::Project, plan::Plan, workspace::Workspace};
 use serde::{Deserialize, Serialize};
-use serde_json::json;
 
 use crate::up::directory::Directory;
 
@@ -31,34 +29,6 @@ pub(super) fn warning(directory: &Directory) -> anyhow::Result<Option<String>> {
         let source = it.file.map_or_else(|| "controlplane export".to_owned(), |it| it.display().to_string());
         format!("the project file differs from what was restored, and may be an old copy: compare it with `{source}`")
     }))
-}
-
-/// Returns whether the project would need no confirmation in its original directory.
-pub(super) fn explains_changes(
-    directory: &Directory,
-    project: &Project,
-    workspace: &Workspace,
-) -> anyhow::Result<bool> {
-    let Some(original) = read_json::<Original>(&file(directory))? else {
-        return Ok(false);
-    };
-    let original = original.root.display();
-    let mut text = json!(workspace.bundle).to_string();
-    // In JSON, a path ends with a quote, which is escaped inside a policy.
-    for end in ['/', '"', '\\'] {
-        text = text.replace(
-            &format!("\"{original}{end}"),
-            &format!("\"{}{end}", project.root.display()),
-        );
-    }
-    let Ok(bundle) = serde_json::from_str(&text) else {
-        return Ok(false);
-    };
-    let moved = Workspace {
-        bundle,
-        ..workspace.clone()
-    };
-    Ok(Plan::new(project, &moved).is_ok_and(|it| !it.needs_confirmation()))
 }
 
 pub(super) fn finish(directory: &Directory) -> anyhow::Result<()> {

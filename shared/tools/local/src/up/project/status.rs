@@ -4,6 +4,8 @@ use std::path::{Path, PathBuf};
 
 use anyhow::Context as _;
 use client::secrets::{read_json, write_private_json};
+use contracts::canonical::Digest;
+use project::source::Source;
 use serde::{Deserialize, Serialize};
 
 use crate::up::directory::Directory;
@@ -19,10 +21,21 @@ pub struct Status {
     pub detail: String,
 }
 
+#[derive(Serialize, Deserialize)]
+struct Saved {
+    #[serde(flatten)]
+    status: Status,
+    /// The digest of the text that `up` last read.
+    #[serde(default)]
+    text: Option<Digest>,
+}
+
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub enum State {
     Applied,
+    /// The file has changed, and `up` has not finished with the edit yet.
+    Reading,
     /// The edit waits for a confirmation.
     Waiting,
     Failed,
@@ -31,11 +44,18 @@ pub enum State {
 impl Status {
     /// Returns `None` unless `up` has read a project file for the data directory `data`.
     pub fn read(data: &Path) -> Option<Self> {
-        read_json(&data.join(FILE)).ok()?
+        let Saved { mut status, text } = read_json(&data.join(FILE)).ok()??;
+        let current = Source::read(&status.file).ok().map(|it| it.digest());
+        if status.state == State::Applied
+            && text.zip(current).is_some_and(|(read, now)| read != now)
+        {
+            status.state = State::Reading;
+        }
+        Some(status)
     }
 
-    pub(super) fn write(&self, directory: &Directory) -> anyhow::Result<()> {
-        write_private_json(&directory.root().join(FILE), self)
+    pub(super) fn write(self, directory: &Directory, text: Option<Digest>) -> anyhow::Result<()> {
+        write_private_json(&directory.root().join(FILE), &Saved { status: self, text })
             .context("cannot save the project's status")
     }
 }

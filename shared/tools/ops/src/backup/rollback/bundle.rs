@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use anyhow::anyhow;
 use cedar_policy::{Effect, Policy, PolicySet};
 use contracts::bundle::{Bundle, Trust};
-use policy::exemptions::is_on_trial;
+use policy::{engine::Engine, exemptions::is_on_trial};
 use serde_json::Value;
 
 /// The length to which a name is shortened, so that it is valid with a suffix.
@@ -57,11 +57,21 @@ pub(super) fn with_later_prohibitions(
 /// Returns the `forbid` policies by ID.
 fn prohibitions(bundle: &Bundle) -> anyhow::Result<BTreeMap<String, Policy>> {
     let mut all = BTreeMap::new();
-    for (file, text) in &bundle.policies {
+    let rules = Engine::load(bundle)
+        .map(|it| it.standalone_prohibitions().join("\n"))
+        .unwrap_or_default();
+    let files = bundle
+        .policies
+        .iter()
+        .map(|(file, text)| (file.as_str(), text));
+    for (file, text) in files.chain([("rules", &rules)]) {
         let set: PolicySet = text
             .parse()
             .map_err(|error| anyhow!("cannot parse `{file}`: {error}"))?;
-        for policy in set.policies().filter(|it| it.effect() == Effect::Forbid) {
+        for policy in set
+            .policies()
+            .filter(|it| it.effect() == Effect::Forbid && it.annotation("rule").is_none())
+        {
             let id = policy.annotation("id").unwrap_or_default();
             all.insert(id.to_owned(), policy.clone());
         }
@@ -131,6 +141,17 @@ fn add_declarations(
                 .entry(name.clone())
                 .or_insert_with(|| input.clone());
             add_missing(&mut declared.from, &input.from);
+            for (own, later) in [
+                (&mut declared.others, &input.others),
+                (&mut declared.allowed, &input.allowed),
+                (&mut declared.restricted, &input.restricted),
+            ] {
+                for (tool, entries) in later {
+                    own.entry(tool.clone())
+                        .or_default()
+                        .extend(entries.iter().cloned());
+                }
+            }
         }
     }
     for (tool, labels) in &latest.labels {
@@ -164,6 +185,7 @@ fn restrict_settings(bundle: &mut Bundle, latest: &Bundle) {
     {
         bundle.slack_max_risk = latest.slack_max_risk;
     }
+    bundle.places.clone_from(&latest.places);
     restrict_trust(&mut bundle.trust, &latest.trust);
 }
 

@@ -72,7 +72,7 @@ pub async fn sign_and_install(
                 "to install your edits, pass a higher `--skill-version`",
             );
         }
-        if matches!(&installed, Err(Failure::Rejected(it)) if it.describe().contains("--lower")) {
+        if installed.as_ref().is_err_and(Failure::is_lowering) {
             let hint = "import without `--install`, then run `skill sign` and `skill install --lower <reason>`";
             global.screen().with_notes_to_stderr().note("hint", hint);
         }

@@ -1,0 +1,104 @@
+//! An edit that is not fully applied yet. It can only make a verdict stricter, so it needs no confirmation.
+
+use std::collections::BTreeSet;
+
+use contracts::{
+    bundle::{Bundle, BundleFinding},
+    facts::StepVerdict,
+    limit::Limit,
+};
+
+use crate::{bundle_error::BundleError, engine::Engine, survey::is_looser};
+
+/// Marks the IDs of the edit's policies in a verdict.
+pub(crate) const SUFFIX: &str = ".pending";
+
+/// Returns whether two budgets can share their total. The IDs of their policies may differ.
+pub fn is_same_budget(one: &Limit, other: &Limit) -> bool {
+    let unmatched = |it: &Limit| {
+        (
+            it.matching.is_empty(),
+            Limit {
+                matching: BTreeSet::new(),
+                ..it.clone()
+            },
+        )
+    };
+    unmatched(one) == unmatched(other)
+}
+
+impl Engine {
+    /// Loads the bundle's pending edit. This engine then also collects the facts that the edit reads.
+    pub(crate) fn with_pending(mut self, bundle: &Bundle) -> Result<Self, Vec<BundleFinding>> {
+        let Some(edited) = bundle.edited() else {
+            return Ok(self);
+        };
+        let inputs = edited
+            .visible
+            .iter()
+            .filter(|(name, new)| bundle.visible.get(*name).is_some_and(|it| it != *new));
+        let limits = edited.limits.iter().filter(|(name, new)| {
+            bundle
+                .limits
+                .get(*name)
+                .is_some_and(|it| !is_same_budget(it, new))
+        });
+        if let Some(name) = inputs.map(|it| it.0).chain(limits.map(|it| it.0)).next() {
+            return Err(vec![
+                BundleError::PendingConflict { name: name.clone() }.finding_at("/pending"),
+            ]);
+        }
+        let pending = Self::load(&edited).map_err(locate)?;
+        for (name, mut limit) in edited.limits {
+            let matching = std::mem::take(&mut limit.matching);
+            self.limits
+                .entry(name)
+                .or_insert(limit)
+                .matching
+                .extend(matching.into_iter().map(|it| it + SUFFIX));
+        }
+        self.listed_values.add_pending(&pending.listed_values);
+        self.pending = Some(Box::new(pending));
+        Ok(self)
+    }
+
+    /// Returns the stricter of two verdicts. If each requires other approvers, the confirmed ones decide.
+    pub(crate) fn stricter(&self, confirmed: StepVerdict, mut edited: StepVerdict) -> StepVerdict {
+        for id in edited
+            .policy_ids
+            .iter_mut()
+            .chain(&mut edited.denied_by)
+            .chain(&mut edited.lowered_by)
+        {
+            id.push_str(SUFFIX);
+        }
+        let is_stricter = (is_looser(&confirmed, &edited) && !is_looser(&edited, &confirmed))
+            || (edited.verdict == confirmed.verdict
+                && edited.confirmation.is_some()
+                && confirmed.confirmation.is_none());
+        let (mut verdict, other) = if is_stricter {
+            (edited, confirmed)
+        } else {
+            (confirmed, edited)
+        };
+        if verdict.verdict == other.verdict {
+            verdict.confirmable = other.confirmable.and(verdict.confirmable);
+            verdict.excludes_standing |= other.excludes_standing;
+        }
+        // The call counts toward the limits of both.
+        let counted = other
+            .policy_ids
+            .into_iter()
+            .filter(|id| self.limits.values().any(|it| it.matching.contains(id)));
+        verdict.policy_ids.extend(counted);
+        verdict.policy_ids.sort();
+        verdict
+    }
+}
+
+pub(crate) fn locate(mut findings: Vec<BundleFinding>) -> Vec<BundleFinding> {
+    for finding in &mut findings {
+        finding.path.insert_str(0, "/pending");
+    }
+    findings
+}

@@ -1,0 +1,104 @@
+//! The arguments that select where a call goes. A condition on one of them covers the others of its kind.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use contracts::{manifest::Effect, visible::ValueType};
+use skills::{
+    meaning::{
+        ENDS, Meaning,
+        search::{DEPTH_MAX, inputs_to_depth},
+    },
+    words::{has_any, words},
+};
+
+use crate::scope::Action;
+
+impl Action {
+    /// Returns the pointers of the arguments that are known to contain paths.
+    pub fn path_arguments(&self) -> impl Iterator<Item = String> {
+        let meanings = self.meanings().into_iter();
+        meanings.filter(|it| it.1 == Meaning::Path).map(|it| it.0)
+    }
+
+    /// Returns the targets of a kind that another tool of this server has. Beside paths, both ends of a move are paths too.
+    pub(crate) fn targets_of(&self, kind: Meaning) -> BTreeSet<String> {
+        let meanings = self.meanings();
+        let having = |wanted| {
+            meanings
+                .iter()
+                .filter(move |it| *it.1 == wanted)
+                .map(|it| it.0.clone())
+        };
+        let ends: Vec<_> = having(Meaning::Record)
+            .filter(|at| has_any(words(at).pop().as_slice(), ENDS))
+            .collect();
+        let mut all: BTreeSet<_> = having(kind).collect();
+        if kind == Meaning::Path && ends.len() >= 2 {
+            all.extend(ends);
+        }
+        all
+    }
+
+    /// Returns whether an argument that a condition reads as `kind` is a recipient, a path or an account.
+    pub(crate) fn target_kind(&self, pointer: &str, kind: ValueType) -> Option<Meaning> {
+        let stated = [
+            (ValueType::Path, Meaning::Path),
+            (ValueType::Email, Meaning::Recipient),
+            (ValueType::Account, Meaning::Account),
+        ];
+        let stated = stated.into_iter().find(|it| it.0 == kind).map(|it| it.1);
+        let own = stated.or_else(|| self.meanings().get(pointer).copied());
+        own.filter(|it| matches!(it, Meaning::Recipient | Meaning::Account | Meaning::Path))
+    }
+
+    /// Returns the other targets of that argument's kind.
+    pub(crate) fn same_kind(&self, pointer: &str, kind: ValueType) -> BTreeSet<String> {
+        let Some(own) = self.target_kind(pointer, kind) else {
+            return BTreeSet::new();
+        };
+        // If one end of a move is a path, so is the other.
+        let is_end = |at: &str| {
+            own == Meaning::Path && has_any(words(at).pop().as_slice(), &format!("{ENDS} to"))
+        };
+        let is_same = |at: &str, meaning| {
+            meaning == own
+                || (is_end(at)
+                    && meaning != Meaning::Setting
+                    && (is_end(pointer) || meaning == Meaning::Record))
+        };
+        let is_same_argument = |at: &str| paths::relative(pointer, at).is_some();
+        self.meanings()
+            .into_iter()
+            .filter(|(at, it)| !is_same_argument(at) && is_same(at, *it))
+            .map(|it| it.0)
+            .collect()
+    }
+
+    /// The import records all targets of a write, and its owner can correct them. Other actions are classified alike here.
+    fn meanings(&self) -> BTreeMap<String, Meaning> {
+        let listed = &self.listed;
+        let mut all = BTreeMap::new();
+        if listed.targets.is_none() || listed.effect == Effect::Read {
+            let inputs = (1..=DEPTH_MAX)
+                .rev()
+                .find_map(|depth| inputs_to_depth(&listed.input, depth));
+            all.extend(
+                inputs
+                    .into_iter()
+                    .flatten()
+                    .map(|it| (it.pointer, it.meaning)),
+            );
+        }
+        for (at, kind) in listed.targets.iter().flatten() {
+            let meaning = match kind.base() {
+                "recipient" => Meaning::Recipient,
+                "account" => Meaning::Account,
+                "path" => Meaning::Path,
+                "id" => Meaning::Record,
+                _ => Meaning::Setting,
+            };
+            all.insert(at.trim_end_matches("/*").to_owned(), meaning);
+        }
+        all
+    }
+}

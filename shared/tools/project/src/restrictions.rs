@@ -1,0 +1,244 @@
+//! Applies the restrictions of an edit whose other parts must wait, for a confirmation, a second administrator or a server.
+//! The active policy stays as it is, and gains the file's rules as a [pending edit](policy::pending).
+//! Users lose the roles that the edit takes from them.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use client::{api::Api, calls, failure::Failure};
+use contracts::{
+    bundle::{Bundle, PendingEdit},
+    facts::ActorType,
+    operations::{
+        principal::{ChangeInput, ChangeOutput, PrincipalSummary},
+        several::Several,
+    },
+    position::Positions,
+    principal::PrincipalSource,
+    registry::{OperationName, Role},
+    rule::{Rule, Text},
+};
+use domain::policy::NO_POLICY;
+use policy::{
+    engine::Engine,
+    pending::is_same_budget,
+    survey::{Survey, Tool},
+};
+use rules::{
+    compile::Compiled,
+    people::roles_of,
+    report::is_protection,
+    scope::{Scope, Skill},
+};
+
+use crate::{
+    loaded::Project,
+    people::{People, SUSPENDED_GRANT},
+    places,
+    plan::{known_skills, with_generated},
+    record::Record,
+    source::Problem,
+    workspace::{Location, Workspace},
+};
+
+/// What commands report while an edit is pending.
+pub const IN_EFFECT: &str = "its restrictions already apply: each call gets the stricter verdict of the old and the new rules, and removed roles are withdrawn";
+
+/// Makes the file's restrictions take effect. Returns whether it has any, and updates `position` if the policy changes.
+pub async fn apply(
+    api: &Api,
+    project: &Project,
+    workspace: &Workspace,
+    position: &mut Option<Positions>,
+) -> Result<bool, Failure> {
+    let Some(bundle) = bundle(project, workspace) else {
+        return Ok(false);
+    };
+    let mut is_restricted = bundle.pending.is_some();
+    if bundle != workspace.bundle {
+        let verb = if is_restricted { "Apply" } else { "Withdraw" };
+        let message = format!(
+            "{verb} the restrictions of an edit of {}",
+            project.file_name()
+        );
+        *position = calls::activate_policy(api, bundle, Some(workspace.version), Some(&message))
+            .await?
+            .position;
+    }
+    for (user, kept) in demotions(project, workspace) {
+        *position = demote(api, user, kept).await?.or(position.take());
+        is_restricted = true;
+    }
+    Ok(is_restricted)
+}
+
+/// Returns the active bundle with the file's restrictions, or `None` if its new rules have an error.
+pub fn bundle(project: &Project, workspace: &Workspace) -> Option<Bundle> {
+    let mut bundle = Bundle {
+        pending: None,
+        ..workspace.bundle.clone()
+    };
+    let earlier = Record::of(&bundle);
+    let is_unused = workspace.version == NO_POLICY && bundle.project.is_none();
+    if is_unused || (earlier.has_rules_of(&project.file) && !earlier.is_outdated()) {
+        return Some(bundle);
+    }
+    let compiled = compile(project, workspace, &earlier)?;
+    let edited: Bundle =
+        serde_json::from_value(with_generated(project, &compiled, &bundle, &earlier)).ok()?;
+    let [old, new] = [&bundle, &edited].map(|it| Engine::load(&places::assumed(project, it)).ok());
+    if earlier.is_outdated() || is_stricter(&new?, &old?, workspace) {
+        bundle.pending = Some(Box::new(without_conflicts(edited, &bundle)));
+        if workspace.location == Location::Local && bundle.places.is_empty() {
+            bundle.places = places::here(project, &bundle);
+        }
+    }
+    Some(bundle)
+}
+
+/// Returns the users who lose a role through the edit, each with the roles that remain.
+pub fn demotions<'a>(
+    project: &Project,
+    workspace: &'a Workspace,
+) -> Vec<(&'a PrincipalSummary, BTreeSet<Role>)> {
+    let earlier = Record::of(&workspace.bundle);
+    let Ok(people) = People::of(&project.file, workspace, &earlier) else {
+        return Vec::new();
+    };
+    let leaving = people
+        .leaving(workspace, &earlier)
+        .into_iter()
+        .map(|it| (it, BTreeSet::new()));
+    let managed = people
+        .managed
+        .iter()
+        .filter(|it| earlier.principals.contains(it.0));
+    let staying = managed
+        .map(|(id, it)| (id, &it.roles))
+        .chain(&people.changed_roles);
+    let staying = staying.filter_map(|(id, wanted)| {
+        let user = workspace.active(id.as_str())?;
+        Some((user, &roles_of(user) & wanted))
+    });
+    let is_demoted = |(user, kept): &(&PrincipalSummary, BTreeSet<Role>)| {
+        // A channel must still be able to report what happens to its requests.
+        user.source == PrincipalSource::Api
+            && user.kind != Some(ActorType::Service)
+            && *kept != roles_of(user)
+    };
+    leaving.chain(staying).filter(is_demoted).collect()
+}
+
+/// Unlike a revocation, this keeps the user's tokens and accounts, so reverting the edit restores everything.
+async fn demote(
+    api: &Api,
+    user: &PrincipalSummary,
+    kept: BTreeSet<Role>,
+) -> Result<Option<Positions>, Failure> {
+    let marker = kept.is_empty().then(|| SUSPENDED_GRANT.to_owned());
+    let input = ChangeInput {
+        principal_id: user.id.clone(),
+        roles: Some(kept.into_iter().collect()),
+        grants: Some(user.grants.iter().cloned().chain(marker).collect()),
+        based_on: user.version,
+    };
+    let output: ChangeOutput = api.call(OperationName::PrincipalChange, &input).await?;
+    Ok(output.position)
+}
+
+/// Compiles the rules without starting a server. One that is not pinned has the tools that are installed.
+fn compile(project: &Project, workspace: &Workspace, earlier: &Record) -> Option<Compiled> {
+    let tools: BTreeMap<_, _> = project
+        .entries()
+        .filter_map(|it| Some((it.name.clone(), it.skills().ok()?)))
+        .collect();
+    let mut skills = known_skills(project, &tools, workspace, &Record::default());
+    for entry in project.entries() {
+        for skill in skills.iter_mut().filter(|it| it.name == *entry.name) {
+            skill.paths = entry.paths();
+        }
+    }
+    let unlisted: Vec<_> = project
+        .file
+        .tools
+        .keys()
+        .filter(|it| !tools.contains_key(*it))
+        .map(contracts::ids::SkillKey::as_str)
+        .collect();
+    let mut available = project.clone();
+    for rule in &mut available.file.rules {
+        remove_unlisted(rule, &unlisted, &skills);
+    }
+    // A restriction needs no permission to manage people.
+    let known = Workspace {
+        principals: Some(workspace.principals.clone().unwrap_or_default()),
+        ..workspace.clone()
+    };
+    let people = People::of(&project.file, &known, earlier).ok()?;
+    let (compiled, problems) =
+        crate::rules::compile(&available, &skills, &people.roster, (workspace, earlier));
+    // A rule that has stopped working, for example because its approver left, must not delay a new one.
+    let is_in_new_rule = |problem: &Problem| {
+        let rule = problem.rule().and_then(|it| project.file.rules.get(it));
+        rule.is_some_and(|it| !earlier.declared.rules.contains(it))
+    };
+    (!problems.iter().any(is_in_new_rule)).then_some(compiled)
+}
+
+/// Removes the tools that only an `unlisted` server could have. A rule without any tool keeps its position.
+fn remove_unlisted(rule: &mut Rule, unlisted: &[&str], skills: &[Skill]) {
+    let is_kept = |pattern: &&String| {
+        !unlisted.contains(&rules::scope::split(pattern).0)
+            || Scope::resolve_all(&Several::one((*pattern).clone()), skills).is_ok()
+    };
+    for patterns in [&mut rule.allow, &mut rule.ask, &mut rule.deny]
+        .into_iter()
+        .flatten()
+    {
+        match Several::of(patterns.iter().filter(is_kept).cloned()) {
+            Some(kept) => *patterns = kept,
+            None => rule.amount = Some(Text::String(String::new())),
+        }
+    }
+}
+
+/// Returns whether `new` may treat some call to an installed tool more strictly.
+fn is_stricter(new: &Engine, old: &Engine, workspace: &Workspace) -> bool {
+    let [new, old] = [new, old].map(|it| Survey::new(it, is_protection));
+    workspace.actions.iter().any(|it| {
+        let found = old.looser_than(&new, &Tool::of(it));
+        !found.is_complete || !found.all.is_empty()
+    })
+}
+
+/// Renames the inputs and budgets that the active bundle defines differently.
+fn without_conflicts(edited: Bundle, active: &Bundle) -> PendingEdit {
+    let mut pending = PendingEdit {
+        policies: edited.policies,
+        trial: edited.trial,
+        ..PendingEdit::default()
+    };
+    let mut rename = |name: String, conflicts: bool| {
+        if !conflicts {
+            return name;
+        }
+        let renamed = format!("{name}_new");
+        for text in pending.policies.values_mut() {
+            for end in [" ", ".", ")", ",", "\""] {
+                *text = text.replace(&format!("{name}{end}"), &format!("{renamed}{end}"));
+            }
+        }
+        renamed
+    };
+    for (name, input) in edited.visible {
+        let conflicts = active.visible.get(&name).is_some_and(|it| *it != input);
+        pending.visible.insert(rename(name, conflicts), input);
+    }
+    for (name, limit) in edited.limits {
+        let conflicts = active
+            .limits
+            .get(&name)
+            .is_some_and(|it| !is_same_budget(it, &limit));
+        pending.limits.insert(rename(name, conflicts), limit);
+    }
+    pending
+}
