@@ -19,7 +19,7 @@ CONSOLE = ("services/adapters/console/*", "shared/sdk/typescript/src/operations.
 GATE_SEEDS = 200
 FULL_SEEDS = 2000
 # The end-to-end checks of the gate. Each is short, and covers a path that most users take.
-GATE_STORIES = ("browser", "project", "released-project", "tutorials", "clients", "sdk", "demo")
+GATE_STORIES = ("promises", "browser", "project", "released-project", "tutorials", "clients", "sdk", "demo")
 
 
 class Tier(enum.IntEnum):
@@ -161,6 +161,9 @@ def end_to_end() -> list[Check]:
     gateway = "services/gateway/src/*"
     sdk = "shared/sdk/*"
     local = "shared/tools/local/src/*"
+    promised = ("shared/core/policy/*", "shared/core/rules/*", "shared/core/paths/*", "shared/tools/project/src/*",
+                "services/intake/src/*", "services/adapters/mcp/src/*", "services/adapters/channels/*", *hook, gateway,
+                local)  # fmt: skip
     examples = "*/check/example_clients.py"
     return [
         check("console", f"{CHECK}/console.py stories walk", *CONSOLE, gateway, "deploy/production/provider.py",
@@ -169,6 +172,8 @@ def end_to_end() -> list[Check]:
               needs=("postgres",)),
         check("published", f"{CHECK}/published.py", "schemas/http/*", "schemas/nats/*", "shared/runtime/edge/src/*",
               "*/check/asyncapi.mjs", "*/check/schemathesis.toml", "*/check/requirements.txt", "*/check/package*.json"),
+        check("promises", f"{CHECK}/promises.py up", *promised),
+        check("promises-services", f"{CHECK}/promises.py services", *promised, "deploy/ingress/*"),
         check("recovery", "python3 shared/testing/chaos/recovery.py", *chaos, local, "shared/runtime/storage/*",
               "shared/tools/ops/src/*", "services/projector/src/backup.rs", needs=("seaweedfs",)),
         check("frameworks", f"{CHECK}/frameworks.py", *agents, sdk, "deploy/demo/local-tools/*"),

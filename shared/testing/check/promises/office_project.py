@@ -1,0 +1,70 @@
+"""The project that every deployment runs."""
+
+import json
+import shutil
+import sys
+from pathlib import Path
+from typing import Any
+
+from console import BANK
+
+Json = dict[str, Any]
+
+PEOPLE = {"ann": 1, "bob": 2, "gus": 3, "tom": 4}
+# Like a group of an identity provider, this grant puts its holder in a team.
+GRANTS = {"tom": ["--grant=team.temps"]}
+AGENT = "assistant"
+CHANNEL_SECRET = "the-secret-of-the-chat"
+# A server's tool, an in-process one and a coding agent's. Each has the argument `paths`.
+TOOLS = ["office/save", "desk/save", "coding/edit"]
+
+
+def under(folder: str) -> Json:
+    return {"paths": {"under": folder}}
+
+
+RULES: list[Json] = [
+    {"deny": TOOLS, "when": under("./data/payroll")},
+    {"deny": TOOLS, "user": "contractors"},
+    {"allow": TOOLS, "user": "ann", "when": under("./data/drafts")},
+    {"ask": TOOLS},
+]
+
+
+def create(folder: Path) -> None:
+    """Writes everything but the project file."""
+    for name in ("drafts", "payroll"):
+        (folder / "data" / name).mkdir(parents=True)
+    shutil.copy(Path(__file__).with_name("office_server.py"), folder)
+    paths = {"type": "array", "items": {"type": "string"}}
+    schema = {"type": "object", "properties": {"paths": paths}}
+    save = {"input": schema, "output": {}, "effect": "write", "risk": "high"}
+    skill = {"key": "desk", "version": "1.0.0", "entryPoint": "caller"}
+    manifest = BANK | {"skill": skill, "metadata": {"actions": {"save": save}}}
+    (folder / "desk.skill.json").write_text(json.dumps(manifest))
+    (folder / "secret").write_text(CHANNEL_SECRET)
+
+
+def write(folder: Path, chat_url: str, rules: list[Json], tools: Json | None = None) -> None:
+    chat = {
+        "kind": "telegram",
+        "secret": "${file:secret}",
+        "token": "${file:secret}",
+        "apiUrl": chat_url,
+        "users": {str(number): name for name, number in PEOPLE.items()},
+        "commands": [{"match": "save {path:text}", "call": TOOLS[0], "with": {"paths": ["{path}"]}, "reply": False}],
+    }
+    office = {
+        "command": [sys.executable, "./office_server.py"],
+        "env": {"PYTHONPATH": "${PYTHONPATH}"},
+        "sessions": "shared",
+    }
+    project = {
+        "tools": {"office": office, "desk": {"imported": "desk.skill.json"}} | (tools or {}),
+        "rules": rules,
+        "teams": {"contractors": ["gus", "group:temps"]},
+        "agents": [AGENT],
+        "channels": {"chat": chat},
+    }
+    (folder / "next.yaml").write_text(json.dumps(project, indent=1))
+    (folder / "next.yaml").replace(folder / "controlplane.yaml")

@@ -1,0 +1,55 @@
+"""The promises about rules."""
+
+import contextlib
+from functools import partial
+
+from deployments import until
+from harness import Failed
+from office_project import RULES, TOOLS, Json, under
+from table import Call, Case, Table
+
+
+def same_verdict(table: Table) -> None:
+    calls = table.check(
+        Case("ann", "data/drafts", "autonomous", [("rule_allows", 3)]),
+        Case("ann", "data/drafts/../PayRoll", "blocked", [("rule_denies", 1)]),
+        Case("gus", "data/drafts", "blocked", [("rule_denies", 2)]),
+        Case("tom", "data/drafts", "blocked", [("rule_denies", 2)]),
+        Case("ann", "data/reports", "assist", [("rule_asks", 4), ("argument_mismatch", 3)]),
+        Case("bob", "data/drafts", "assist", [("rule_asks", 4), ("other_caller", 3)]),
+    )
+    for call in calls:
+        first = next(it for it in calls if it.case is call.case)
+        table.compare(call, "the reason", call.step.get("causes"), first.step.get("causes"))
+
+
+def stricter_at_once(table: Table) -> None:
+    waiting = table.check(Case("ann", "data/frozen", "assist", [("rule_asks", 4), ("argument_mismatch", 3)]))
+    rules = [{"deny": TOOLS, "when": under("./data/frozen")}, *RULES]
+    is_applied = table.site.edit(rules)
+    for call in waiting:
+        table.compare(call, "whether one person applied a new denial", is_applied, True)
+        approve(table, call)
+    for call in waiting if is_applied else []:
+        until(partial(table.step, call, ("completed", "failed", "rejected")), f"{call} to end")
+        table.compare(call, "whether a call that already waited ran", table.has_run(call), False)
+
+    # This edit also loosens a rule, and adds a server that lacks its token.
+    mixed: list[Json] = [{"deny": TOOLS, "when": under("./data/drafts/old")}, {"allow": TOOLS, "user": "bob"}, *rules]
+    is_applied = table.site.edit(mixed, {"mail": {"command": "mail-server", "env": {"TOKEN": "${file:absent}"}}})
+    for call in table.check(
+        Case("ann", "data/frozen", "blocked", [("rule_denies", 1)]),
+        Case("ann", "data/drafts/old", "blocked", [("rule_denies", 1)]),
+        Case("bob", "data/payroll", "blocked", [("rule_denies", 2)]),
+        Case("ann", "data/drafts", "autonomous", [("rule_allows", 4)]),
+    ):
+        table.compare(call, "whether the whole edit was applied", is_applied, False)
+
+
+def approve(table: Table, call: Call) -> None:
+    approval = call.step.get("approval", {})
+    vote = {name: approval.get(name) for name in ("blockId", "planHash", "inputsDigest")}
+    vote |= {"executionId": call.execution, "stepId": call.step.get("id")}
+    # The new rule may already have ended the call.
+    with contextlib.suppress(Failed):
+        table.site.api("execution.approve", vote, "approver")
