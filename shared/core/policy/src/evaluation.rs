@@ -309,6 +309,10 @@ pub(crate) fn verdict_from_ruling(
     }
     let mut approval = None;
     if verdict == Verdict::Assist {
+        let deferred = deferred_asks(engine, ruling, tier).into_iter();
+        reasons.extend(
+            deferred.map(|id| format!("{} determines who approves", engine.name_policy(id))),
+        );
         match approval_rule(engine, facts, ruling, tier) {
             Ok(rule) => approval = Some(rule),
             Err(error) => {
@@ -423,7 +427,13 @@ fn approval_rule(
     ruling: &Ruling,
     tier: RiskTier,
 ) -> Result<contracts::facts::ApprovalRule, approval::UnsatisfiableApproval> {
-    let settled = || ruling.definite.union(&ruling.constraining);
+    let deferred = deferred_asks(engine, ruling, tier);
+    let settled = || {
+        ruling
+            .definite
+            .union(&ruling.constraining)
+            .chain(deferred.iter().copied())
+    };
     let annotations_of = |id: &String| engine.policies.get(id).map(|policy| &policy.annotations);
     let all = settled()
         .chain(&ruling.provisional)
@@ -437,6 +447,23 @@ fn approval_rule(
     // A policy that matches one value must not relax the rule for the others.
     rule.edit_and_approve &= !ruling.is_mixed;
     Ok(rule)
+}
+
+/// Returns the `ask` rules that name the approvers of a high-risk call which an `allow` matches. Without them, any approver
+/// could release the largest payments, while smaller ones need the people whom a rule names.
+fn deferred_asks<'r>(engine: &Engine, ruling: &'r Ruling, tier: RiskTier) -> Vec<&'r String> {
+    let annotations = |id: &String| engine.policies.get(id).map(|it| &it.annotations);
+    let mut deciding = ruling
+        .definite
+        .union(&ruling.constraining)
+        .filter_map(annotations);
+    if tier < RiskTier::High || deciding.any(|it| it.approvers.is_some()) {
+        return Vec::new();
+    }
+    let is_specific = |id: &&String| {
+        annotations(id).is_some_and(|it| it.approvers.is_some() || it.quorum.is_some())
+    };
+    ruling.next_asks.iter().filter(is_specific).collect()
 }
 
 /// Describes why nobody could give the approval that a ruling requires, if that is so.
@@ -462,6 +489,7 @@ fn describe_unsatisfiable(
     let ids = ruling
         .definite
         .union(&ruling.constraining)
+        .chain(&ruling.next_asks)
         .filter(lists_approvers);
     let ids: Vec<_> = ids.map(|id| format!("`{id}`")).collect();
     format!("{error} (see `@approvers` in {})", ids.join(", "))

@@ -1,6 +1,9 @@
 //! Builds an engine from a bundle, or reports all errors at once.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::OnceLock,
+};
 
 use cedar_policy::{
     CedarSchemaError, Entities, Policy, PolicyId, PolicySet, Schema, SchemaError, ValidationError,
@@ -525,6 +528,7 @@ fn assemble(
                     annotations: found.annotations,
                     reads,
                     condition: LazyCondition::default(),
+                    tree: OnceLock::new(),
                 };
                 (found.id, policy)
             })

@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 use contracts::{
     facts::{Amount, Facts, StepFacts},
     manifest::{DeclaredRisk, Effect},
+    rule::Decision,
 };
 
 use crate::{
@@ -17,6 +18,9 @@ use crate::{
     request::{CedarAction, InputContext, Principal},
     resource::resource_id,
 };
+
+/// In a long list, a survey searches only this many `ask` rules for the approvers of what an `allow` matches.
+const SURVEYED_ASKS_MAX: usize = 32;
 
 impl Engine {
     /// Like [`Self::evaluate_policies`], after the matching permits have reclassified the call.
@@ -85,7 +89,14 @@ impl Engine {
             .permits;
         let mut rules = self.ordered.for_action(&step.uses.key, &step.action);
         if let Some(only) = bundle_facts.only_rule {
-            rules.retain(|it| it.id == only);
+            let mut rest = rules.into_iter().skip_while(|it| it.id != only);
+            rules = Vec::from_iter(rest.next());
+            if rules.iter().any(|it| it.decision == Decision::Allow) {
+                rules.extend(
+                    rest.filter(|it| it.decision == Decision::Ask)
+                        .take(SURVEYED_ASKS_MAX),
+                );
+            }
         }
         if permits.is_empty() && rules.is_empty() {
             return Ok((Selection::default(), BTreeSet::new()));

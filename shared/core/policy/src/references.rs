@@ -91,7 +91,7 @@ impl Engine {
     /// Returns the strings that policies compare with an attribute of `resource`, each with the policy's ID.
     pub fn compared_with(&self, attribute: &str) -> impl Iterator<Item = (&str, String)> {
         self.syntax_trees().flat_map(move |(id, tree)| {
-            let strings = dependencies::strings_compared_with(&tree, attribute);
+            let strings = dependencies::strings_compared_with(tree, attribute);
             strings.into_iter().map(move |text| (id, text))
         })
     }
@@ -100,7 +100,7 @@ impl Engine {
     /// Cedar, and always false.
     pub fn undeclared_names(&self) -> impl Iterator<Item = String> {
         self.syntax_trees().flat_map(move |(id, tree)| {
-            let names = dependencies::accessed_names(&tree).into_iter();
+            let names = dependencies::accessed_names(tree).into_iter();
             let undeclared = names.filter(move |(group, name)| match group.as_str() {
                 "inputs" => !self.input_names().any(|it| it == name),
                 _ => !self.limits.contains_key(name),
@@ -112,11 +112,10 @@ impl Engine {
     }
 
     /// Returns each policy in Cedar's JSON format, with its ID.
-    pub(crate) fn syntax_trees(&self) -> impl Iterator<Item = (&str, serde_json::Value)> {
-        self.policies.iter().filter_map(|(id, policy)| {
-            let parsed = cedar_policy::Policy::parse(None, &policy.text).ok()?;
-            Some((id.as_str(), parsed.to_json().ok()?))
-        })
+    pub(crate) fn syntax_trees(&self) -> impl Iterator<Item = (&str, &serde_json::Value)> {
+        self.policies
+            .iter()
+            .filter_map(|(id, policy)| Some((id.as_str(), policy.syntax_tree()?)))
     }
 
     /// Returns a (policy ID, input name) pair for each input that a policy reads.

@@ -126,7 +126,7 @@ impl<'a> Survey<'a> {
     /// No sample is made for the values in the policies that `is_ignored` selects.
     pub fn new(engine: &'a Engine, is_ignored: impl Fn(&str) -> bool) -> Self {
         let trees = engine.syntax_trees().filter(|(id, _)| !is_ignored(id));
-        let literals = trees.map(|(id, tree)| (id, Literals::of(&tree, &engine.thresholds)));
+        let literals = trees.map(|(id, tree)| (id, Literals::of(tree, &engine.thresholds)));
         Self {
             engine,
             literals: literals.collect(),
@@ -216,8 +216,12 @@ impl<'a> Survey<'a> {
             (Vec::new(), false)
         };
         let compare = |sample: Sample| {
-            let was = earlier.preview(tool, sample.clone())?;
-            self.preview(tool, sample)
+            let was = earlier.preview(tool, sample)?;
+            // Nothing is looser than a call that runs automatically.
+            if was.verdict.verdict == Verdict::Autonomous && was.verdict.waived.is_none() {
+                return None;
+            }
+            self.preview(tool, was.sample)
                 .filter(|now| is_looser(&now.verdict, &was.verdict))
         };
         // Without an `ask` rule, a call may still wait in general, but run in a task that trusts its targets.

@@ -3,8 +3,10 @@
 use std::collections::BTreeSet;
 
 use contracts::{
+    currency::known_code,
     facts::Eligible,
-    rule::{Access, Decision, Rule},
+    pointer,
+    rule::{Access, Condition, Decision, Rule},
     truncate,
     wording::NO_CURRENCY,
 };
@@ -12,6 +14,7 @@ use policy::ordered::labels::{ConditionKind, ConditionLabel};
 
 use crate::{
     compile::{Compiler, Location, rule_problem},
+    coverage::Reach,
     problem::Problem,
     quantity::{AmountTest, MOVES_MONEY, Quota},
     scope::{Action, Scope, Skill},
@@ -38,6 +41,15 @@ pub struct Clause<'a> {
     pub approvers: BTreeSet<Eligible>,
 }
 
+impl Clause<'_> {
+    pub(crate) fn add_covered<'p>(&mut self, pointers: impl IntoIterator<Item = &'p String>) {
+        for at in pointers {
+            let names: Vec<_> = pointer::tokens(at).filter(|it| it != "*").collect();
+            self.covered.insert(names.join("."));
+        }
+    }
+}
+
 /// One condition of a clause.
 #[derive(Debug, Clone)]
 pub struct Test {
@@ -60,6 +72,15 @@ impl Test {
             cedar,
             label: Some(label),
         }
+    }
+
+    pub(crate) fn of_argument(cedar: String, (name, condition): (&str, &Condition)) -> Self {
+        Self::new(
+            cedar,
+            ConditionKind::Argument,
+            name,
+            &condition.describe().join(" and "),
+        )
     }
 
     pub fn of_tools(cedar: impl Into<String>) -> Self {
@@ -115,6 +136,7 @@ impl Compiler<'_> {
         shared.extend(self.caller_tests(index, rule)?);
         self.warn_of_missing_currencies(index, rule, &scopes);
         let approvers = self.approvers(index, rule)?;
+        let reach = Reach::of(rule, &scopes, self.context.skills);
         let mut clauses = Vec::new();
         let mut shadowing = None;
         for scope in &scopes {
@@ -133,7 +155,7 @@ impl Compiler<'_> {
                 covered: BTreeSet::new(),
                 approvers: approvers.clone(),
             };
-            if self.add_argument_tests(&mut clause)? {
+            if self.add_argument_tests(&mut clause, &reach)? {
                 clause.tests.extend(amount.clone());
                 clauses.push(clause);
             }
@@ -145,6 +167,7 @@ impl Compiler<'_> {
             );
             self.compiled.ineffective.insert(index, problem(message));
         }
+        self.note_exposures(&clauses, &reach);
         self.add_limit(&mut clauses)
             .map_err(|it| rule_problem(index, "limit", it))?;
         Ok(clauses)
@@ -184,7 +207,7 @@ impl Compiler<'_> {
         }
     }
 
-    /// Describes the tools that have no currency, and that therefore exceed every bound in `currency`.
+    /// Describes a `currency` that is not in use, and the tools that have none. Either makes every call exceed a bound.
     pub(crate) fn missing_currencies(
         &self,
         scopes: &[Scope],
@@ -209,7 +232,10 @@ impl Compiler<'_> {
                 skill.name
             )
         };
-        missing.map(describe).collect()
+        let unknown = known_code(currency).is_none().then(|| {
+            format!("`{currency}` is not an ISO 4217 currency, and calls in any other count as over this amount: check its spelling")
+        });
+        unknown.into_iter().chain(missing.map(describe)).collect()
     }
 
     fn approvers(&mut self, index: usize, rule: &Rule) -> Result<BTreeSet<Eligible>, Problem> {

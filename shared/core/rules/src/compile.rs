@@ -11,6 +11,7 @@ use contracts::{
 use policy::ordered::POLICIES_MAX;
 
 use crate::{
+    coverage::Exposure,
     inputs::Inputs,
     paths::Resolver,
     people::Roster,
@@ -62,8 +63,9 @@ pub struct Compiler<'a> {
     pub inputs: Inputs,
     pub(crate) policies: Vec<String>,
     pub(crate) compiled: Compiled,
-    /// The names of the totals to keep, each with the calls that it counts.
-    pub(crate) totals: BTreeMap<String, String>,
+    /// The names of the totals to keep, by the index of their rule.
+    pub(crate) totals: BTreeMap<usize, String>,
+    pub(crate) exposures: Vec<Exposure<'a>>,
 }
 
 impl<'a> Compiler<'a> {
@@ -75,6 +77,7 @@ impl<'a> Compiler<'a> {
             policies: vec![format!("// {heading}")],
             compiled: Compiled::default(),
             totals: BTreeMap::new(),
+            exposures: Vec::new(),
         }
     }
 
@@ -98,6 +101,7 @@ impl<'a> Compiler<'a> {
                 return vec![too_many(index)];
             }
         }
+        self.warn_of_exposures(&unconditional);
         problems
     }
 

@@ -26,11 +26,13 @@ use crate::{
 /// With its decimals, a bound has at most 15 digits, which every JSON and YAML parser preserves.
 const WHOLE_DIGITS_MAX: usize = 9;
 
+/// The spellings of `..` after the start of a path.
+const PARENT_PATTERNS: [&str; 5] = ["*/..", "*../*", "*..\\*", "*%2e*", "*%2E*"];
+
 /// A condition, resolved for one argument.
 #[derive(Debug, Clone)]
 pub(crate) struct ArgumentTest {
     pub kind: ValueType,
-
     comparisons: Vec<Comparison>,
     /// Whether only a folder or listed values match.
     pub confines: bool,
@@ -38,6 +40,8 @@ pub(crate) struct ArgumentTest {
     pub folders: BTreeSet<String>,
     /// The folders of a local server that do not exist, as they are written.
     pub missing: Vec<String>,
+    /// The first path that is a folder of a local server, as it is written.
+    pub existing_folder: Option<String>,
 }
 
 #[derive(Debug, Clone)]
@@ -47,6 +51,8 @@ enum Comparison {
     /// An attribute, which is a set, has one of these strings.
     HasAny(&'static str, Vec<String>),
     StartsWith(Vec<String>),
+    /// No part of the text selects a parent folder.
+    StaysInside,
     /// The value, or its attribute, compared with an operator.
     Bound(&'static str, &'static str, i64),
 }
@@ -55,6 +61,8 @@ enum Comparison {
 pub(crate) struct Site<'a> {
     pub paths: &'a dyn Resolver,
     pub skill: &'a Skill,
+    /// All skills that the rule names. A path needs to make sense for only one of them.
+    pub named: &'a [&'a Skill],
     pub argument: &'a Argument<'a>,
     pub decision: Decision,
 }
@@ -109,6 +117,7 @@ impl ArgumentTest {
             confines: true,
             folders: BTreeSet::new(),
             missing: Vec::new(),
+            existing_folder: None,
         };
         let micros: Option<Vec<i64>> = values
             .iter()
@@ -181,6 +190,7 @@ impl ArgumentTest {
             confines: tests.under.is_some(),
             folders: BTreeSet::new(),
             missing: Vec::new(),
+            existing_folder: None,
         };
         let is_bounded = tests.min.is_some() || tests.max.is_some();
         test.comparisons = match (&tests.under, &tests.domain, &tests.starts_with, is_bounded) {
@@ -220,6 +230,7 @@ impl ArgumentTest {
                 } else {
                     ValueType::String
                 };
+                let names_parent = prefixes.iter().any(|it| it.contains(".."));
                 let prefixes = prefixes.iter().map(|it| {
                     if is_account {
                         normalize_account(it)
@@ -227,7 +238,11 @@ impl ArgumentTest {
                         it.clone()
                     }
                 });
-                vec![Comparison::StartsWith(prefixes.collect())]
+                let mut all = vec![Comparison::StartsWith(prefixes.collect())];
+                if site.decision == Decision::Allow && site.argument.is_path() && !names_parent {
+                    all.push(Comparison::StaysInside);
+                }
+                all
             }
             (None, None, None, true) => test.resolve_bounds(tests)?,
             _ => {
@@ -273,7 +288,16 @@ impl ArgumentTest {
         site: &Site<'_>,
     ) -> Result<Vec<String>, String> {
         for written in paths {
-            let path = site.paths.resolve(written, &site.skill.paths)?;
+            let resolve = |skill: &Skill| site.paths.resolve(written, &skill.paths);
+            let path = resolve(site.skill).or_else(|error| {
+                site.named
+                    .iter()
+                    .find_map(|it| resolve(it).ok())
+                    .ok_or(error)
+            })?;
+            if path.is_folder {
+                self.existing_folder.get_or_insert_with(|| written.clone());
+            }
             if path.is_missing {
                 self.missing.push(written.clone());
             }
@@ -298,6 +322,9 @@ impl ArgumentTest {
             Comparison::StartsWith(prefixes) => any(prefixes
                 .iter()
                 .map(|it| format!("{value} like {}", prefix_pattern(it)))),
+            Comparison::StaysInside => PARENT_PATTERNS
+                .map(|it| format!("!({value} like {})", literal(it)))
+                .join(" && "),
             Comparison::Bound(attribute, operator, bound) => {
                 format!("{value}{attribute} {operator} {bound}")
             }
@@ -322,7 +349,7 @@ pub(crate) fn pitfall(condition: &Condition, argument: &Argument<'_>) -> Option<
             Some(format!("`*` is not a wildcard here, so only the exact text `{text}` matches: {advice}"))
         }
         Condition::Tests(tests) if tests.starts_with.is_some() && argument.is_path() => Some(
-            "`startsWith` compares text, so it misses other spellings of a path, and `..` can leave it: use `under` for a folder".to_owned(),
+            "`startsWith` compares text, so it misses other spellings of a path, and links: use `under` for a folder".to_owned(),
         ),
         Condition::Tests(_) => None,
     }

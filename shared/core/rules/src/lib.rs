@@ -5,7 +5,8 @@
 //! * [`arguments`]: a tool's arguments; `targets`: those of one kind; `conditions`: a rule's tests of them;
 //!   [`paths`]: the paths in those; [`inputs`]: how policies read them
 //! * [`quantity`]: amounts and limits; `limits`: their totals
-//! * `clauses`: one rule, applied to one scope; `matching`: the arguments that it tests there
+//! * `clauses`: one rule, applied to one scope; `matching`: the arguments that it tests there;
+//!   `coverage`: the tools that have them under another name
 //! * `policies`: their Cedar policies; [`cedar`]: the text of a policy
 //! * [`report`]: what a bundle decides for each tool, and the rules that cannot work
 //! * [`settings`]: the entries of a bundle; [`ownership`]: which of them a project file or the console manages
@@ -17,6 +18,7 @@ pub mod cedar;
 mod clauses;
 pub mod compile;
 mod conditions;
+mod coverage;
 pub mod inputs;
 mod limits;
 mod matching;

@@ -1,8 +1,13 @@
 //! The totals of the rules that have a `limit`.
 
+use std::cmp::Reverse;
+
 use contracts::{
-    bundle::Bundle, facts::facts_digest, ids::Fingerprint, limit::Limit,
-    operations::several::Several, rule::Rule, truncate,
+    bundle::Bundle,
+    facts::facts_digest,
+    limit::Limit,
+    operations::several::Several,
+    rule::{Condition, Rule},
 };
 use policy::ordered::labels::ConditionKind;
 
@@ -13,32 +18,106 @@ use crate::{
     quantity::Quota,
 };
 
+/// What a rule's total counts, whatever its maximum is.
+struct Counted {
+    /// The start of the total's name. It follows from the tools, the period and the unit.
+    stem: String,
+    /// The rule without its limit and its reason.
+    calls: Rule,
+}
+
+impl Counted {
+    fn of(rule: &Rule) -> Option<Self> {
+        let Limit { by, per, .. } = Quota::parse(&rule.limit.as_ref()?.to_string())
+            .ok()?
+            .limit([].into());
+        let tool = rule.allow.iter().flat_map(Several::iter).next()?;
+        let digest = facts_digest(&(&rule.allow, by, per)).to_string();
+        Some(Self {
+            stem: format!("limit_{}_{digest:.6}", identifier(tool)),
+            calls: Rule {
+                limit: None,
+                reason: None,
+                ..rule.clone()
+            },
+        })
+    }
+
+    /// Ranks how likely it is that this rule is an edit of `earlier`. Returns `None` if they count different things, such as
+    /// the payments to two suppliers.
+    fn likeness(&self, earlier: &Self) -> Option<(bool, usize, usize)> {
+        let [new, old] = [&self.calls, &earlier.calls];
+        let shared = || {
+            new.when
+                .iter()
+                .filter_map(|(name, it)| Some((it, old.when.get(name)?)))
+        };
+        if self.stem != earlier.stem || shared().any(|(one, other)| is_disjoint(one, other)) {
+            return None;
+        }
+        let others = [
+            new.user == old.user,
+            new.agent == old.agent,
+            new.channel == old.channel,
+            new.amount == old.amount,
+        ];
+        Some((
+            new == old,
+            shared().filter(|it| it.0 == it.1).count(),
+            others.into_iter().filter(|it| *it).count(),
+        ))
+    }
+}
+
+fn is_disjoint(one: &Condition, other: &Condition) -> bool {
+    let (Condition::Values(one), Condition::Values(other)) = (one, other) else {
+        return false;
+    };
+    one.iter().all(|it| other.iter().all(|other| it != other))
+}
+
 impl Compiler<'_> {
-    /// Lets each of `rules` keep the total that it has in the active bundle, which was compiled from `earlier`. A rule is
-    /// recognized wherever it has moved, and whatever its limit is now.
+    /// Gives each total in the active bundle, which was compiled from `earlier`, to the one of `rules` that is most like its
+    /// rule. A rule therefore keeps its total if it is moved or edited.
     pub fn keep_totals(&mut self, active: &Bundle, earlier: &[Rule], rules: &[Rule]) {
-        let wanted: Vec<_> = rules
-            .iter()
-            .filter(|it| it.limit.is_some())
-            .map(counted_calls)
-            .collect();
-        for (index, rule) in earlier.iter().enumerate().filter(|it| it.1.limit.is_some()) {
-            let calls = counted_calls(rule);
-            let total = active
+        let totals = earlier.iter().enumerate().filter_map(|(index, rule)| {
+            let counted = Counted::of(rule)?;
+            let id = policy_id(index, 0);
+            let (name, _) = active
                 .limits
                 .iter()
-                .find(|it| it.1.matching.contains(&policy_id(index, 0)));
-            if let Some((name, _)) = total
-                && wanted.contains(&calls)
-            {
-                self.totals.insert(name.clone(), calls);
+                .find(|it| it.1.matching.contains(&id))?;
+            Some((name, counted))
+        });
+        let totals: Vec<_> = totals.collect();
+        let mut pairs = Vec::new();
+        for (index, rule) in rules.iter().enumerate() {
+            let Some(new) = Counted::of(rule) else {
+                continue;
+            };
+            let ranked = totals
+                .iter()
+                .enumerate()
+                .filter_map(|(position, (name, old))| {
+                    Some((Reverse(new.likeness(old)?), index, position, *name))
+                });
+            pairs.extend(ranked);
+        }
+        pairs.sort();
+        for (_, index, _, name) in pairs {
+            if !self.totals.contains_key(&index) && !self.is_kept(name) {
+                self.totals.insert(index, name.clone());
             }
         }
     }
 
+    fn is_kept(&self, name: &str) -> bool {
+        self.totals.values().any(|it| it == name)
+    }
+
     /// Adds the budget that the clauses of one rule share.
     pub(crate) fn add_limit(&mut self, clauses: &mut [Clause<'_>]) -> Result<(), String> {
-        let Some(rule) = clauses.first().map(|it| it.rule) else {
+        let Some((index, rule)) = clauses.first().map(|it| (it.index, it.rule)) else {
             return Ok(());
         };
         let Some(written) = &rule.limit else {
@@ -59,18 +138,7 @@ impl Compiler<'_> {
                     .collect(),
             )
         };
-        // The name identifies the total. It stays the same if only the rule's conditions or its number are changed, so
-        // that such an edit does not reset it.
-        let counted = (&rule.allow, &limit.by, limit.per);
-        let digest = truncate::chars(Fingerprint::short(facts_digest(&counted)).as_str(), 6);
-        let label = identifier(
-            rule.allow
-                .iter()
-                .flat_map(Several::iter)
-                .next()
-                .map_or("", String::as_str),
-        );
-        let name = self.total_name(rule, &format!("limit_{label}_{digest}"));
+        let name = self.total_name(index, rule);
         let test = Test::new(
             quota.test(&name),
             ConditionKind::Limit,
@@ -86,28 +154,20 @@ impl Compiler<'_> {
         Ok(())
     }
 
-    fn total_name(&self, rule: &Rule, stem: &str) -> String {
-        let taken = &self.compiled.bundle.limits;
-        let calls = counted_calls(rule);
-        let mut kept = self.totals.iter();
-        if let Some((name, _)) = kept.find(|(name, it)| {
-            **it == calls && name.starts_with(stem) && !taken.contains_key(*name)
-        }) {
-            return name.clone();
+    /// The name identifies the total in the log. A new one follows from the rule's content, and never from its position.
+    fn total_name(&self, index: usize, rule: &Rule) -> String {
+        if let Some(kept) = self.totals.get(&index) {
+            return kept.clone();
         }
-        let mut names = (1..=taken.len() + self.totals.len() + 1).map(|it| format!("{stem}_{it}"));
-        let Some(name) = names.find(|it| !taken.contains_key(it) && !self.totals.contains_key(it))
-        else {
+        let Some(Counted { stem, calls }) = Counted::of(rule) else {
+            unreachable!("the rule has a valid limit")
+        };
+        let name = |attempt| format!("{stem}_{:.6}", facts_digest(&(&calls, attempt)).to_string());
+        let is_free =
+            |it: &String| !self.compiled.bundle.limits.contains_key(it) && !self.is_kept(it);
+        let Some(name) = (0..u32::MAX).map(name).find(is_free) else {
             unreachable!("there are more candidates than totals")
         };
         name
     }
-}
-
-fn counted_calls(rule: &Rule) -> String {
-    Rule {
-        limit: None,
-        ..rule.clone()
-    }
-    .id()
 }

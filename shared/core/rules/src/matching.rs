@@ -9,14 +9,13 @@ use contracts::{
     truncate,
     visible::ValueType,
 };
-use policy::ordered::labels::ConditionKind;
-use skills::meaning::Meaning;
 
 use crate::{
     arguments::{Argument, field_names},
     clauses::{Clause, Test},
     compile::{Compiler, Location, rule_problem},
     conditions::{ArgumentTest, Site, pitfall},
+    coverage::Reach,
     inputs::{Reading, extend},
     problem::{Problem, alternatives},
     scope::{Action, Scope, Skill},
@@ -27,7 +26,11 @@ type Matching<'a> = (&'a Skill, &'a Action, Vec<Argument<'a>>);
 
 impl Compiler<'_> {
     /// Returns false if no action in the clause's scope has all arguments.
-    pub(crate) fn add_argument_tests(&mut self, clause: &mut Clause<'_>) -> Result<bool, Problem> {
+    pub(crate) fn add_argument_tests(
+        &mut self,
+        clause: &mut Clause<'_>,
+        reach: &Reach<'_>,
+    ) -> Result<bool, Problem> {
         let index = clause.index;
         let (free, when): (BTreeMap<_, _>, BTreeMap<_, _>) =
             clause.rule.when.iter().partition(|it| it.1.is_free());
@@ -41,6 +44,9 @@ impl Compiler<'_> {
                 Some(arguments) => matching.push((skill, action, arguments)),
                 None => skipped.push(action),
             }
+        }
+        if matching.is_empty() && self.cover_scope(clause, reach) {
+            return Ok(true);
         }
         let is_known = |name: &&String| {
             matching
@@ -70,23 +76,17 @@ impl Compiler<'_> {
             let site = Site {
                 paths: self.context.paths,
                 skill,
+                named: &reach.skills,
                 argument,
                 decision: clause.decision,
             };
             let test = ArgumentTest::of(condition, &site).map_err(|it| problem(&it))?;
-            // A rule with several tools would repeat it for each.
-            if let Some(warning) = pitfall(condition, argument).map(|it| problem(&it))
-                && !self.compiled.warnings.contains(&warning)
-            {
-                self.compiled.warnings.push(warning);
-            }
-            if matches!(condition, Condition::Tests(_)) && self.context.location == Location::Local
-            {
-                let warnings = test
-                    .missing
-                    .iter()
-                    .map(|it| problem(&format!("`{it}` does not exist yet")));
-                self.compiled.warnings.extend(warnings);
+            for warning in self.warnings(clause, (condition, &test), argument) {
+                let warning = problem(&warning);
+                // A rule with several tools would repeat it for each.
+                if !self.compiled.warnings.contains(&warning) {
+                    self.compiled.warnings.push(warning);
+                }
             }
             let input = self.add_input(clause, (name, &test), &matching, position);
             if when.len() == 1 && clause.decision != Decision::Allow {
@@ -95,13 +95,9 @@ impl Compiler<'_> {
                     .and_then(|it| it.1.target_kind(&argument.pointer, test.kind));
                 self.cover_other_tools((&input, meaning), (clause, &test), &mut skipped);
             }
-            let expected = condition.describe().join(" and ");
-            clause.tests.push(Test::new(
-                test.cedar(&input),
-                ConditionKind::Argument,
-                name,
-                &expected,
-            ));
+            clause
+                .tests
+                .push(Test::of_argument(test.cedar(&input), (name, condition)));
             if test.confines {
                 clause.confined.push(input);
             }
@@ -117,6 +113,32 @@ impl Compiler<'_> {
                 .push(rule_problem(index, "when", message));
         }
         Ok(true)
+    }
+
+    fn warnings(
+        &self,
+        clause: &Clause<'_>,
+        (condition, test): (&Condition, &ArgumentTest),
+        argument: &Argument<'_>,
+    ) -> Vec<String> {
+        let mut all = Vec::from_iter(pitfall(condition, argument));
+        let takes_folder = matches!(&clause.scope, Scope::Action(_, name) if name.contains("dir"));
+        match condition {
+            Condition::Tests(_) if self.context.location == Location::Local => {
+                all.extend(
+                    test.missing
+                        .iter()
+                        .map(|it| format!("`{it}` does not exist yet")),
+                );
+            }
+            Condition::Values(_) if clause.decision != Decision::Allow && !takes_folder => {
+                all.extend(test.existing_folder.iter().map(|it| {
+                    format!("this matches the folder `{it}`, but not the files in it: write `{{ under: {it} }}`")
+                }));
+            }
+            Condition::Tests(_) | Condition::Values(_) => {}
+        }
+        all
     }
 
     /// Makes the argument at `position` visible for each action, and returns the input's name.
@@ -158,12 +180,7 @@ impl Compiler<'_> {
             except,
         });
         for (tool, pointer, others) in sources {
-            clause.covered.extend(others.iter().map(|it| {
-                pointer::tokens(it)
-                    .filter(|it| it != "*")
-                    .collect::<Vec<_>>()
-                    .join(".")
-            }));
+            clause.add_covered(&others);
             extend(&mut input.from, &tool, [pointer]);
             extend(&mut input.others, &tool, others);
         }
@@ -184,27 +201,6 @@ impl Compiler<'_> {
             }
         }
         name
-    }
-
-    /// Applies an `ask` or `deny` to the `skipped` tools that have a target of its kind under another name, such as `paths`
-    /// for `path`. Such a call is also evaluated without the rule, so an `ask` never hides a later `deny`.
-    fn cover_other_tools(
-        &mut self,
-        (input, kind): (&str, Option<Meaning>),
-        (clause, test): (&Clause<'_>, &ArgumentTest),
-        skipped: &mut Vec<&Action>,
-    ) {
-        let Some((kind, input)) = kind.zip(self.inputs.0.get_mut(input)) else {
-            return;
-        };
-        skipped.retain(|it| is_selected(clause.rule, it));
-        for action in skipped.extract_if(.., |it| !it.targets_of(kind).is_empty()) {
-            let tool = action.tool.name();
-            extend(&mut input.others, &tool, action.targets_of(kind));
-            extend(&mut input.restricted, &tool, test.folders.clone());
-        }
-        // A tool without any argument cannot name the target.
-        skipped.retain(|it| !field_names(&it.listed.input).is_empty());
     }
 
     pub(crate) fn missing_arguments(&self, index: usize, rule: &Rule, scopes: &[Scope]) -> Problem {
@@ -238,7 +234,7 @@ impl Compiler<'_> {
 }
 
 /// Returns whether an action has the effect that the rule's `only` requires.
-fn is_selected(rule: &Rule, action: &Action) -> bool {
+pub(crate) fn is_selected(rule: &Rule, action: &Action) -> bool {
     rule.only
         .is_none_or(|only| (only == Access::Reads) == (action.tool.effect == Effect::Read))
 }

@@ -23,6 +23,8 @@ pub struct ResolvedPath {
     pub normalized: String,
     /// Whether the path is on this machine, but does not exist.
     pub is_missing: bool,
+    /// Whether it is a folder on this machine.
+    pub is_folder: bool,
 }
 
 pub trait Resolver {
@@ -44,6 +46,7 @@ impl Resolver for AbsoluteOnly {
         Ok(ResolvedPath {
             normalized: normalize(written, written)?,
             is_missing: false,
+            is_folder: false,
         })
     }
 }

@@ -112,7 +112,7 @@ impl Roster {
                 .map(String::as_str)
                 .chain(people.map(|(id, _)| id.as_str()));
             return Err(format!(
-                "unknown team `{name}`: {}",
+                "unknown person or team `{name}`: {}",
                 self.advice("teams", alternatives(name, known))
             ));
         };

@@ -37,6 +37,10 @@ impl AmountTest {
         &self.bound.currency
     }
 
+    pub const fn minor(&self) -> i64 {
+        self.bound.minor
+    }
+
     pub fn test(&self) -> String {
         let negation = if self.is_over { "!" } else { "" };
         format!("{negation}({})", is_at_most("amount", &self.bound))

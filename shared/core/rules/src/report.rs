@@ -25,6 +25,7 @@ use crate::{
     ownership::{CONSOLE_FILE, PROJECT_FILE},
     people::{Roster, describe_approvers},
     problem::Problem,
+    quantity::AmountTest,
     scope::{Action, Skill},
 };
 
@@ -105,6 +106,7 @@ pub fn review(subject: &Subject<'_>) -> Result<Report, Vec<Problem>> {
             it.0.name()
         )
     }));
+    warnings.extend(subject.ceiling_warning());
     let rows = surveyed
         .iter()
         .flat_map(|(tool, previews)| subject.rows(tool, &previews.all));
@@ -480,6 +482,23 @@ impl Subject<'_> {
                 is_whole_amount.then_some(tests.max.as_ref()?)
             })?;
         Some(Micros::of(&max.to_string()).ceiling <= limit.saturating_mul(micros_per_minor))
+    }
+
+    /// Finds the first `allow` whose ceiling is above the limit for large payments.
+    fn ceiling_warning(&self) -> Option<String> {
+        let limit = self.engine.threshold("large_amount_minor")?;
+        let exceeds = |rule: &Rule| {
+            let amount = rule
+                .amount
+                .as_ref()
+                .and_then(|it| AmountTest::parse(&it.to_string()).ok());
+            rule.allow.is_some() && amount.is_some_and(|it| it.minor() > limit)
+        };
+        Some(format!(
+            "a payment that rule {} allows still requires approval if {}: to change that, raise `thresholds.large_amount_minor` in the policy's `bundle.json`",
+            self.rules.iter().position(exceeds)? + 1,
+            self.large_amount()
+        ))
     }
 
     fn large_amount(&self) -> String {

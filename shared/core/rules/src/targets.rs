@@ -99,6 +99,22 @@ impl Action {
             };
             all.insert(at.trim_end_matches("/*").to_owned(), meaning);
         }
+        let labels: Vec<_> = all
+            .keys()
+            .filter(|at| is_attachment_label(at, &all))
+            .cloned()
+            .collect();
+        all.extend(labels.into_iter().map(|it| (it, Meaning::Setting)));
         all
     }
+}
+
+/// The name of an attachment that also has a path is only what its recipient sees.
+fn is_attachment_label(at: &str, meanings: &BTreeMap<String, Meaning>) -> bool {
+    let Some((parent, name)) = at.rsplit_once('/') else {
+        return false;
+    };
+    has_any(&words(parent), "attachment")
+        && has_any(words(name).pop().as_slice(), "name filename")
+        && meanings.get(&format!("{parent}/path")) == Some(&Meaning::Path)
 }

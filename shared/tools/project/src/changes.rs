@@ -8,6 +8,7 @@ use contracts::{
     ids::{ExecutionId, PrincipalId},
     operations::{policy::MESSAGE_CHARS_MAX, skill::SkillStatus},
     plan::Verdict,
+    registry::Role,
     truncate,
 };
 use policy::{engine::Engine, exemptions::is_on_trial, survey::Survey};
@@ -106,10 +107,7 @@ pub fn before_pinning(project: &Project, workspace: &Workspace) -> Vec<Change> {
         .collect()
 }
 
-fn declared(project: &Project, workspace: &Workspace) -> Vec<Change> {
-    let earlier = Record::of(&workspace.bundle);
-    let file = &project.file;
-    let old = &earlier.declared;
+fn tool_changes(project: &Project, workspace: &Workspace, earlier: &Record) -> Vec<Change> {
     let mut changes = Vec::new();
     for entry in project.entries() {
         let name = entry.name;
@@ -133,9 +131,16 @@ fn declared(project: &Project, workspace: &Workspace) -> Vec<Change> {
     let removed = earlier
         .tools
         .keys()
-        .filter(|it| !file.tools.contains_key(*it));
+        .filter(|it| !project.file.tools.contains_key(*it));
     changes.extend(removed.map(|it| Change::confirmed(format!("- tool {it}"))));
+    changes
+}
 
+fn declared(project: &Project, workspace: &Workspace) -> Vec<Change> {
+    let earlier = Record::of(&workspace.bundle);
+    let file = &project.file;
+    let old = &earlier.declared;
+    let mut changes = tool_changes(project, workspace, &earlier);
     let agents = |ids: &[_]| {
         ids.iter()
             .cloned()
@@ -161,9 +166,15 @@ fn declared(project: &Project, workspace: &Workspace) -> Vec<Change> {
         (&earlier.notifications, &record.notifications),
         &file.notifications,
     ));
+    // Like a denial, removing a schedule only stops calls.
+    let (kept, stopped): (BTreeMap<_, _>, BTreeMap<_, _>) = earlier
+        .schedules
+        .clone()
+        .into_iter()
+        .partition(|it| file.schedules.contains_key(&it.0));
     confirmed.extend(compare(
         "schedule",
-        (&earlier.schedules, &record.schedules),
+        (&kept, &record.schedules),
         &file.schedules,
     ));
     confirmed.extend(compare(
@@ -193,6 +204,7 @@ fn declared(project: &Project, workspace: &Workspace) -> Vec<Change> {
     changes.extend(confirmed.into_iter().map(Change::confirmed));
 
     let mut listed = rule_changes(&old.rules, &file.rules);
+    listed.extend(stopped.keys().map(|it| format!("- schedule {it}")));
     listed.extend(compare(
         "budget",
         (&old.budgets, &file.budgets),
@@ -275,7 +287,7 @@ fn rule_changes(old: &[Rule], new: &[Rule]) -> Vec<String> {
     lines
 }
 
-/// Returns whether a rule's limit is replaced by one for the same tools that counts differently.
+/// Returns whether a rule's limit is replaced by one with a new total, for some of the same tools.
 fn restarts_a_total(old: &Bundle, new: &Bundle) -> bool {
     let added = || {
         new.limits
@@ -286,13 +298,22 @@ fn restarts_a_total(old: &Bundle, new: &Bundle) -> bool {
         .limits
         .iter()
         .filter(|it| !new.limits.contains_key(it.0));
-    removed.any(|(_, earlier)| added().any(|(_, it)| it.of == earlier.of && it.per != earlier.per))
+    removed.any(|(_, earlier)| added().any(|(_, it)| !it.of.is_disjoint(&earlier.of)))
 }
 
 fn roster_changes(project: &Project, plan: &Plan, workspace: &Workspace) -> Vec<Change> {
     let people = &plan.people;
     let current = |id: &PrincipalId| workspace.active(id.as_str()).map(roles_of);
-    let describe = |id, roles| format!("~ the roles of {id}: {}", json!(roles));
+    let describe = |id, roles: &BTreeSet<Role>| {
+        let is_promoted = roles.contains(&Role::Approver)
+            && current(id).is_none_or(|it| !it.contains(&Role::Approver));
+        let consequence = if is_promoted {
+            ", so they can approve calls"
+        } else {
+            ""
+        };
+        format!("~ the roles of {id}: {}{consequence}", json!(roles))
+    };
     let mut changes = Vec::new();
     for (id, account) in people
         .managed
@@ -384,7 +405,7 @@ pub(crate) fn all(
     }
     if restarts_a_total(old, &plan.bundle) {
         changes.push(Change::confirmed(
-            "! a limit with another period starts at zero, and does not count the earlier calls"
+            "! a limit that replaces another starts at zero, and does not count the earlier calls"
                 .to_owned(),
         ));
     }

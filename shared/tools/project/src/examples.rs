@@ -2,6 +2,7 @@
 //! MCP client.
 
 use anyhow::{Context as _, anyhow, bail, ensure};
+use client::failure::Failure;
 use contracts::{
     bundle::TrustedPublisher,
     facts::{ActorType, VerdictCause},
@@ -49,6 +50,18 @@ pub struct Evaluator<'a> {
     workspace: offline::Workspace,
     actions: Vec<ActionSummary>,
     now: Timestamp,
+}
+
+/// Fails if an example in the file does not get its expected verdict.
+pub fn verify(project: &Project, plan: &Plan, now: Timestamp) -> Result<(), Failure> {
+    if project.file.examples.is_empty() {
+        return Ok(());
+    }
+    let problems = Evaluator::new(project, plan, now)?.failures();
+    if problems.is_empty() {
+        return Ok(());
+    }
+    Err(project.source.failure(&problems))
 }
 
 impl<'a> Evaluator<'a> {
@@ -274,10 +287,17 @@ fn insert(
     if !object.fields().contains_key(name)
         && let Some((outer, inner)) = name.split_once('.')
     {
-        let nested = into.entry(outer).or_insert(json!({})).as_object_mut();
+        let shape = field(object, outer)?;
+        let nested = if shape.types().contains(&"array") {
+            into.entry(outer).or_insert(json!([{}])).get_mut(0)
+        } else {
+            Some(into.entry(outer).or_insert(json!({})))
+        };
         return insert(
-            nested.with_context(|| format!("`{outer}` is specified twice"))?,
-            &field(object, outer)?,
+            nested
+                .and_then(Value::as_object_mut)
+                .with_context(|| format!("`{outer}` is specified twice"))?,
+            &shape.innermost_items().0,
             inner,
             text,
         );

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use bridge::proposal::warning_lines;
 use client::failure::Failure;
 use contracts::{
+    bundle::ALL_TOOLS,
     bundle::{Bundle, BundleFinding},
     facts::facts_digest,
     ids::{ScheduleId, SkillKey},
@@ -144,15 +145,18 @@ impl Plan {
                 .is_some_and(|it| self.earlier.declared.rules.contains(it))
         };
         let is_tolerated = ineffective.keys().all(is_unchanged);
-        self.ineffective = ineffective.into_values().collect();
-        if !self.ineffective.is_empty() && !is_tolerated {
-            return Err(self.ineffective);
+        let problems: Vec<_> = ineffective.into_values().collect();
+        self.warnings
+            .extend(problems.iter().map(|it| project.source.describe(it)));
+        // A check in CI cannot tell which rules are new, but this one is meant to shadow the others.
+        let mut first_denial = project.file.rules.iter().take(1).flat_map(|it| &it.deny);
+        if problems.is_empty() || first_denial.any(|it| it.iter().any(|it| it == ALL_TOOLS)) {
+            return Ok(self);
         }
-        self.warnings.extend(
-            self.ineffective
-                .iter()
-                .map(|it| project.source.describe(it)),
-        );
+        if !is_tolerated {
+            return Err(problems);
+        }
+        self.ineffective = problems;
         Ok(self)
     }
 

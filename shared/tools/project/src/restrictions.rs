@@ -65,7 +65,11 @@ pub async fn apply(
             .position;
     }
     for (user, kept) in demotions(project, workspace) {
-        *position = demote(api, user, kept).await?.or(position.take());
+        let demoted = demote(api, user, kept).await.map_err(|failure| {
+            let (id, cause) = (&user.id, failure.chain());
+            anyhow::anyhow!("any stricter rules apply, but `{id}` keeps the roles that the edit removes: {cause}")
+        });
+        *position = demoted?.or(position.take());
         is_restricted = true;
     }
     Ok(is_restricted)

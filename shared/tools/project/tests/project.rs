@@ -33,6 +33,8 @@ mod kit;
 mod meaning;
 #[path = "project/office.rs"]
 mod office;
+#[path = "project/other_servers.rs"]
+mod other_servers;
 #[path = "project/payments.rs"]
 mod payments;
 #[path = "project/proposals.rs"]

@@ -36,7 +36,7 @@ impl Thresholds {
         let trees = engine.syntax_trees();
         Self {
             all: trees
-                .flat_map(|(id, tree)| find(bundle, id, &tree))
+                .flat_map(|(id, tree)| find(bundle, id, tree))
                 .collect(),
             automatic_only: bundle
                 .limits

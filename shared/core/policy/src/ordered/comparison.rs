@@ -371,12 +371,18 @@ impl<'a> Comparison<'a> {
         let index = Index::of(&self.old);
         let is_confirmed = |position: usize, rule: &Meaning<'a>| {
             let confirms = |at: usize, old: &Meaning<'a>| {
-                let mut earlier = self.old.iter().zip(&self.kept_at).take(at);
+                // An `ask` after an `allow` names the approvers of its high-risk calls.
+                let replaces_asks =
+                    old.decision == Decision::Allow && rule.decision == Decision::Ask;
+                let all = self.old.iter().zip(&self.kept_at).enumerate();
+                let mut relevant = all.filter(|(other, it)| {
+                    *other < at || (replaces_asks && it.0.decision == Decision::Ask)
+                });
                 old.is_literal
                     && is_as_loose(old, rule)
                     && rule.covers_targets_of(old)
                     && implies(&rule.tests, &old.tests)
-                    && earlier.all(|(it, kept_at)| {
+                    && relevant.all(|(_, (it, kept_at))| {
                         kept_at.is_some_and(|it| it < position)
                             || is_as_loose(it, rule)
                             || excludes(&it.tests, &rule.tests)

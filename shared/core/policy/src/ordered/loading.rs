@@ -96,6 +96,7 @@ fn over_limit(rule: &OrderedRule, allow: &LoadedPolicy) -> LoadedPolicy {
         },
         reads: allow.reads.clone(),
         condition: LazyCondition::default(),
+        tree: OnceLock::new(),
     }
 }
 

@@ -19,6 +19,8 @@ pub(crate) struct Selection<'a> {
     /// The ID of the deciding policy, and its decision.
     pub decided: Option<(&'a String, Decision)>,
     pub causes: Vec<VerdictCause>,
+    /// If an `allow` decides: the first later `ask` that matches too.
+    pub next_ask: Option<&'a String>,
     /// The errors of the rules that could not be evaluated.
     failed: BTreeMap<String, String>,
 }
@@ -33,7 +35,8 @@ impl<'a> Selection<'a> {
     ) -> Self {
         let mut selection = Self::default();
         let mut missed = Vec::new();
-        for rule in rules {
+        let mut rules = rules.iter();
+        for rule in rules.by_ref() {
             let result = AuthorizationResult::of(request, &rule.alone, entities);
             selection.failed.extend(result.failed);
             if !result.deciding.is_empty() {
@@ -53,6 +56,13 @@ impl<'a> Selection<'a> {
             }
         }
         if selection.allow().is_some() {
+            let next = rules.find(|it| {
+                it.decision == Decision::Ask
+                    && !AuthorizationResult::of(request, &it.alone, entities)
+                        .deciding
+                        .is_empty()
+            });
+            selection.next_ask = next.map(|it| &it.id);
             return selection;
         }
         let failures = missed

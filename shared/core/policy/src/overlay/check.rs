@@ -73,8 +73,11 @@ pub(crate) fn findings(bundle: &Bundle) -> Vec<BundleFinding> {
 /// Finds a skill or action with more inputs than a verdict can record.
 fn crowded_tool(bundle: &Bundle) -> Option<BundleFinding> {
     let mut counts = BTreeMap::<&String, usize>::new();
-    for tool in bundle.visible.values().flat_map(|it| it.from.keys()) {
-        *counts.entry(tool).or_default() += 1;
+    for input in bundle.visible.values() {
+        let tools: BTreeSet<_> = input.from.keys().chain(input.others.keys()).collect();
+        for tool in tools {
+            *counts.entry(tool).or_default() += 1;
+        }
     }
     let what = "arguments with conditions for one tool";
     counts.values().any(|it| *it > INPUTS_MAX).then(|| {
@@ -93,7 +96,12 @@ fn input_error(bundle: &Bundle, name: &str, input: &VisibleInput) -> Option<Bund
         return Some(BundleError::InputName { name });
     } else if bundle.inputs.contains_key(name) {
         "the name is also declared in `inputs`: remove it there"
-    } else if input.from.values().all(BTreeSet::is_empty) {
+    } else if input
+        .from
+        .values()
+        .chain(input.others.values())
+        .all(BTreeSet::is_empty)
+    {
         r#"`from` is empty: add an entry such as `"files/write_file": ["/path"]`"#
     } else if base.is_some() && input.kind != ValueType::Path {
         "`base` applies only to the type `path`"

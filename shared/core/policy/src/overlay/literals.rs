@@ -11,7 +11,7 @@ impl Engine {
     pub fn unmatchable_literals(&self) -> Vec<String> {
         let mut warnings = Vec::new();
         for (id, tree) in self.syntax_trees() {
-            for (name, attribute, literal) in dependencies::compared_input_attributes(&tree) {
+            for (name, attribute, literal) in dependencies::compared_input_attributes(tree) {
                 let kind = self.overlay.visible.get(&name).map(|it| it.kind);
                 let normalized = kind.map(|kind| normalize(kind, &attribute, &literal));
                 let advice = match normalized {

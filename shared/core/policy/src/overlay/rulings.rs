@@ -245,6 +245,7 @@ fn strictest(rulings: Vec<Ruling>) -> Ruling {
         }
         merged.assisted_by.extend(ruling.assisted_by);
         merged.constraining.extend(ruling.constraining);
+        merged.next_asks.extend(ruling.next_asks);
         merged.is_mixed |= ruling.is_mixed;
         if ruling.verdict < merged.verdict {
             merged.constraining.extend(ruling.definite);

@@ -1,7 +1,9 @@
 //! A project file on a running control plane. `project_story.py` checks it with real MCP servers.
 
 mod recovery;
+mod remote;
 mod suggest;
+mod teams;
 
 use std::{
     fs,
@@ -14,11 +16,11 @@ use tempfile::TempDir;
 use testkit::time::poll;
 
 use crate::{
-    cli::{assert_contains, edit_json},
+    cli::assert_contains,
     mock::ThreadServer,
     people::users::as_user,
     storage::backups::{backup, finish_review, restore},
-    world::{World, directory, type_in},
+    world::{World, directory},
 };
 
 /// A project with one HTTP API, which records the paths that are called.
@@ -69,12 +71,15 @@ impl Shop {
             .to_string()
     }
 
-    fn write(&self, rest: &str) {
-        let tools = format!(
+    fn tools(&self) -> String {
+        format!(
             "tools:\n  shop: {{ openapi: ./shop.json, url: '{}' }}\n",
             self.url()
-        );
-        fs::write(self.file(), tools + rest).unwrap();
+        )
+    }
+
+    fn write(&self, rest: &str) {
+        fs::write(self.file(), self.tools() + rest).unwrap();
     }
 
     async fn up(&self) -> World {
@@ -277,197 +282,6 @@ async fn notifications_schedules_and_people_follow_the_file() {
 }
 
 #[tokio::test]
-async fn a_user_from_the_command_line_votes_while_in_a_team() {
-    let shop = Shop::new("");
-    let world = shop.up().await;
-    let added = world.ask(&["user", "add", "dan", "--role", "submitter"]);
-    let token = added["token"].as_str().unwrap();
-    let has_roles = async |roles: Value| {
-        let is_recorded = async || {
-            let users = world.ask(&["user", "list"]);
-            let mut users = users["items"].as_array().unwrap().iter();
-            users.any(|it| it["id"] == "dan" && it["roles"] == roles)
-        };
-        poll("the roles of dan change", is_recorded).await;
-    };
-    let confirm = async |number: usize, rest: &str| {
-        shop.write(rest);
-        let question = world.process().nth_line(number, "apply this edit?").await;
-        world
-            .type_in(&["approve", edit_id(&question), "--yes"])
-            .exits(0);
-        world
-            .process()
-            .nth_line(number, "the edit is applied")
-            .await;
-    };
-    has_roles(json!(["submitter"])).await;
-    confirm(
-        1,
-        "teams: { buyers: [dan] }\nrules: [{ ask: shop/order, approvers: buyers }]",
-    )
-    .await;
-    has_roles(json!(["submitter", "approver"])).await;
-    let waiting = call(&world, "order", "a").await;
-    as_user(
-        &world,
-        "dan",
-        token,
-        &["approve", waiting["executionId"].as_str().unwrap(), "--yes"],
-    )
-    .exits(0);
-    poll("the call runs", async || shop.calls() == ["/order"]).await;
-
-    confirm(2, "").await;
-    has_roles(json!(["submitter"])).await;
-    as_user(&world, "dan", token, &["log"]).exits(0);
-    world.replays_without_differences();
-}
-
-#[tokio::test]
-async fn a_removed_approver_cannot_vote_while_the_edit_waits() {
-    let rules = "teams: { buyers: [ann, bob] }\nrules: [{ ask: shop/order, approvers: buyers }]";
-    let shop = Shop::new(&format!(
-        "people: {{ ann: approver, bob: approver }}\n{rules}"
-    ));
-    let world = shop.up().await;
-    let waiting = call(&world, "order", "a").await;
-    let approve = |name| {
-        world.type_in(&[
-            "--as",
-            name,
-            "approve",
-            waiting["executionId"].as_str().unwrap(),
-            "--yes",
-        ])
-    };
-    shop.write(&format!("people: {{ ann: approver }}\n{rules}"));
-    requested_edit(&world).await;
-    poll("bob loses access", async || {
-        world.type_in(&["--as", "bob", "approvals"]).code != 0
-    })
-    .await;
-    assert_ne!(approve("bob").code, 0);
-    assert!(shop.calls().is_empty());
-
-    shop.write(&format!(
-        "people: {{ ann: approver, bob: approver }}\n{rules}"
-    ));
-    poll("bob has access again", async || {
-        world.type_in(&["--as", "bob", "approvals"]).code == 0
-    })
-    .await;
-    approve("bob").exits(0);
-    poll("the call runs", async || shop.calls() == ["/order"]).await;
-    world.replays_without_differences();
-}
-
-/// Replaces the development publisher, and returns the new one's key and the context of a second administrator.
-fn make_production(world: &World) -> (String, String) {
-    let key = world.scratch("publisher.pem");
-    let public = world.ask(&["skill", "keygen", "--out", &key])["publicKey"].clone();
-    let policy = world.write_default_bundle();
-    edit_json(policy.join("bundle.json"), |it| {
-        it["trust"]["publishers"] =
-            json!([{ "id": "platform", "provenances": ["ci"], "keys": [{ "publicKey": public }] }]);
-    });
-    world.ask(&["policy", "activate", policy.to_str().unwrap()]);
-    let token = world.ask(&[
-        "user",
-        "add",
-        "second",
-        "--role",
-        "admin",
-        "--role",
-        "user-admin",
-    ])["token"]
-        .clone();
-    let mut context = world.context();
-    context["identities"] = json!({ "second": { "id": "second", "token": token } });
-    (key, world.write("second.json", &context))
-}
-
-#[tokio::test]
-async fn a_remote_apply_needs_a_signature_and_a_second_person_to_lower_a_risk() {
-    let shop = Shop::new("rules:\n  - ask: shop/order\n");
-    let file = shop.file();
-    let world = World::up().await;
-    let (key, second) = make_production(&world);
-    let apply = ["apply", "--project", &file, "--key", &key, "--yes"];
-    world.type_in(&apply).exits(1).stderr_has("not pinned yet");
-    type_in(&["check", "--project", &file]).exits(0);
-    world
-        .type_in(&["apply", "--project", &file, "--yes"])
-        .exits(2)
-        .stderr_has("does not trust the key");
-    world
-        .type_in(&["apply", "--project", &file, "--key", &key])
-        .exits(2)
-        .stderr_has("nothing was changed");
-    world.type_in(&apply).exits(0);
-    world
-        .type_in(&["diff", "--project", &file])
-        .exits(0)
-        .stdout_has("matches");
-    let bridge = world.spawn("bridge", &["bridge", "project", "--project", &file]);
-    bridge.line("the bridge serves").await;
-    assert_eq!(call(&world, "list", "a").await["outcome"], "done");
-    assert_eq!(call(&world, "drop", "a").await["outcome"], "waiting");
-
-    for looser in [
-        "rules:\n  - allow: shop/drop\n",
-        "trial: true\nrules:\n  - allow: shop/drop\n  - ask: shop/list\n",
-    ] {
-        shop.write(looser);
-        // Only the first edit changes the verdict of a past call.
-        let diff = world.type_in(&["diff", "--project", &file]);
-        assert_eq!(
-            diff.exits(1).out.contains("assist, high  autonomous"),
-            !looser.contains("trial"),
-            "{}",
-            diff.out
-        );
-        for _ in 0..2 {
-            world
-                .type_in(&apply)
-                .exits(1)
-                .stderr_has("a second administrator");
-        }
-        type_in(&[&["--context", &second], &apply[..]].concat()).exits(0);
-    }
-    assert_eq!(call(&world, "drop", "b").await["outcome"], "done");
-    world.replays_without_differences();
-}
-
-#[tokio::test]
-async fn a_missing_token_delays_no_denial() {
-    let shop = Shop::new("");
-    let mail = format!(
-        "  mail: {{ openapi: ./shop.json, url: '{}', headers: {{ X-Key: '${{file:key}}' }} }}\n",
-        shop.url()
-    );
-    let key = shop.files.path().join("key");
-    fs::write(&key, "a-dummy-key").unwrap();
-    shop.write(&mail);
-    let mut world = shop.up().await;
-    world.stop().await;
-    fs::remove_file(key).unwrap();
-    shop.write(&format!(
-        "{mail}rules: [{{ deny: shop/list }}, {{ allow: shop/drop }}]"
-    ));
-    world.again_with(&["--project", &shop.file()]).await;
-    assert_eq!(call(&world, "list", "a").await["outcome"], "denied");
-    assert_eq!(call(&world, "drop", "a").await["outcome"], "waiting");
-    assert!(shop.calls().is_empty());
-    let status = world.ask(&["status"]);
-    assert_contains(
-        status["project"]["detail"].as_str().unwrap(),
-        "restrictions already apply",
-    );
-    world.replays_without_differences();
-}
-
-#[tokio::test]
 async fn an_imported_tool_returns_after_a_restart_and_can_be_exported() {
     let shop = Shop::new("");
     fs::remove_file(shop.file()).unwrap();
@@ -528,46 +342,6 @@ async fn changing_a_tool_cancels_the_calls_that_could_never_run() {
         .stdout_has("~ tool shop");
     let id = waiting["executionId"].as_str().unwrap();
     world.watch(id).exits(1).stdout_has("call it again");
-}
-
-#[tokio::test]
-async fn one_option_creates_and_trusts_the_key_for_apply() {
-    let shop = Shop::new("");
-    let world = World::up().await;
-    type_in(&["check", "--project", &shop.file()]).exits(0);
-    let key = world.scratch("new.pem");
-    for _ in 0..2 {
-        world
-            .type_in(&[
-                "apply",
-                "--project",
-                &shop.file(),
-                "--key",
-                &key,
-                "--trust",
-                "--yes",
-            ])
-            .exits(0);
-    }
-    let publishers = &world.ask(&["policy", "get"])["bundle"]["trust"]["publishers"];
-    assert_eq!(publishers[1]["keys"].as_array().unwrap().len(), 1);
-    world
-        .type_in(&["export", "--project", &world.scratch("copy.yaml")])
-        .exits(1)
-        .stdout_has("copy its entry");
-}
-
-#[tokio::test]
-async fn a_policy_from_another_development_machine_keeps_the_local_key() {
-    let first = World::up().await;
-    let policy = first.scratch("policy");
-    first.ask(&["policy", "get", "--write", &policy]);
-    let second = World::up().await;
-    for _ in 0..2 {
-        second.type_in(&["policy", "activate", &policy]).exits(0);
-        let keys = &second.ask(&["policy", "get"])["bundle"]["trust"]["publishers"][0]["keys"];
-        assert_eq!(keys.as_array().unwrap().len(), 2);
-    }
 }
 
 #[tokio::test]

@@ -108,12 +108,14 @@ async fn print_report(global: &GlobalArgs) -> Result<(), Failure> {
     )
     .await?;
     let policy = calls::policy(api, None, None).await.ok();
+    let bundle = policy.as_ref().map(|it| &it.bundle);
     let report = Report {
         url: api.console_url(""),
         workspace: api.workspace.to_string(),
-        project: global
-            .selected_workspace()
-            .map_or_else(|| Status::read(&global.context_sibling("")), |_| None),
+        project: global.selected_workspace().map_or_else(
+            || Status::read_for(&global.context_sibling(""), bundle),
+            |_| None,
+        ),
         tools,
         backup: backup::summary(&global.context()?).await,
         trial: policy.map(|it| it.bundle.trial),
@@ -155,6 +157,7 @@ impl Report {
                 State::Reading => "has an edit that `up` is still reading",
                 State::Waiting => "has an edit that is not applied yet:",
                 State::Failed => "is not applied:",
+                State::Replaced => "has been replaced by another version:",
             };
             let name = project.file.file_name().unwrap_or_default();
             lines.push(screen.labeled("project", &format!("{} {state}", name.display())));

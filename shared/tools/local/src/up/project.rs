@@ -5,9 +5,10 @@
 //! * `confirmation`: asks a person before an edit loosens anything; `answer`: reads their answer in the terminal
 //! * [`host`]: the local key and tokens; `relocation`: a project after a restore
 //! * `channels`: runs the project's channels; `approvals`: their votes
-//! * `watch`: detects edits; [`status`]: the outcome of the last one
+//! * `watch`: detects edits; [`status`]: the outcome of the last one; `applied`: the last version that took effect
 
 mod answer;
+mod applied;
 pub(super) mod approvals;
 mod channels;
 mod confirmation;
@@ -20,6 +21,7 @@ pub mod status;
 pub mod watch;
 
 use std::{
+    collections::BTreeMap,
     convert::Infallible,
     path::{Path, PathBuf},
     time::Duration,
@@ -29,7 +31,7 @@ use client::{
     api::{Api, ApiTransport},
     failure::Failure,
 };
-use contracts::{position::Positions, registry::Role};
+use contracts::{bundle::Bundle, position::Positions, registry::Role};
 use gateway::connections::Endpoint;
 use project::{
     FILE_NAME,
@@ -43,6 +45,7 @@ use project::{
 use terminal::screen::Screen;
 
 use self::{
+    applied::Applied,
     channels::LocalChannels,
     confirmation::{Confirmations, Decision},
     host::LocalHost,
@@ -154,6 +157,8 @@ pub struct Reloader<'a> {
     reload_after: Option<Duration>,
     /// Whether only the restrictions of the current edit are in effect.
     is_restricted: bool,
+    /// Whether the active policy comes from another copy of the file.
+    is_replaced: bool,
     /// The digest of the file when it was last read.
     text: Option<contracts::canonical::Digest>,
 }
@@ -183,6 +188,7 @@ impl<'a> Reloader<'a> {
             position: None,
             reload_after: None,
             is_restricted: false,
+            is_replaced: false,
             text: None,
         })
     }
@@ -287,13 +293,23 @@ impl<'a> Reloader<'a> {
         }
         let applied = async {
             let workspace = self.workspace().await?;
+            // A copy that is merely outdated has no edit.
+            if self
+                .replaced(&workspace)
+                .is_some_and(|it| it.has_text_of(project))
+            {
+                return Ok(false);
+            }
             restrictions::apply(&self.admin, project, &workspace, &mut self.position).await
         };
         match applied.await {
             Ok(is_restricted) => self.is_restricted = is_restricted,
             Err(failure) => self.screen.note(
                 "warning",
-                &format!("cannot apply the edit's restrictions: {}", failure.chain()),
+                &format!(
+                    "cannot apply all of the edit's restrictions: {}",
+                    failure.chain()
+                ),
             ),
         }
     }
@@ -314,14 +330,21 @@ impl<'a> Reloader<'a> {
     ) -> Result<Plan, Interruption> {
         self.channels.unlink_removed(project).await?;
         let mut workspace = self.workspace().await?;
-        let mut is_listed = false;
+        let replaced = self.replaced(&workspace);
+        self.is_replaced = replaced.is_some();
+        if self.is_replaced && consent == Consent::Given {
+            consent = Consent::AskLater;
+        }
+        let is_outdated = replaced.is_some_and(|it| it.has_text_of(project));
+        // The first start of a project lists nothing.
+        let mut is_listed = workspace.bundle.project.is_none() && consent != Consent::Ask;
         if project.unpinned().next().is_some() {
             self.restrict(project).await;
             // Pinning runs the server's command.
             self.confirm(&changes::before_pinning(project, &workspace), consent)
                 .await?;
+            is_listed |= consent == Consent::Ask;
             consent = Consent::Given;
-            is_listed = true;
             // A sign-in can take minutes, and must not delay the next edit.
             let edits = self.watch.without_lock();
             let pinned = tokio::select! {
@@ -330,24 +353,28 @@ impl<'a> Reloader<'a> {
             };
             self.watch.mark_lock_seen();
             pinned?;
-            workspace = self.workspace().await?;
+            workspace = self.refreshed(&workspace).await?;
         }
         let mut prepared = self.prepare(project, &workspace)?;
-        if prepared.plan.needs_confirmation() && consent != Consent::Given {
+        let undoes = is_outdated && !prepared.plan.changes.is_empty();
+        if (undoes || prepared.plan.needs_confirmation()) && consent != Consent::Given {
             self.restrict(project).await;
             self.confirm(&prepared.plan.changes, consent).await?;
             is_listed = true;
-            workspace = self.workspace().await?;
+            workspace = self.refreshed(&workspace).await?;
             let current = self.prepare(project, &workspace)?;
             if current.servers != prepared.servers {
                 return Err(Interruption::Superseded);
             }
             prepared = current;
         }
-        if !is_listed && consent == Consent::Ask {
+        if !is_listed {
             self.list(&prepared.plan.changes);
         }
+        let (data, planned) = (self.directory.root(), &prepared.plan.bundle);
+        Applied::save(data, project, &[&workspace.bundle, planned])?;
         self.apply(project, &workspace, &prepared).await?;
+        Applied::save(data, project, &[planned])?;
         relocation::finish(self.directory)?;
         // A lock file that another program has just replaced is not overwritten.
         if !self.watch.has_changed() && project.write_lock()? {
@@ -358,6 +385,28 @@ impl<'a> Reloader<'a> {
 
     async fn workspace(&self) -> Result<Workspace, Failure> {
         Workspace::fetch(&self.admin, Location::Local, self.position.clone()).await
+    }
+
+    /// Fetches the workspace after a confirmation, which covers only the differences from the policy in `listed`.
+    async fn refreshed(&self, listed: &Workspace) -> Result<Workspace, Interruption> {
+        let current = self.workspace().await?;
+        let [before, now] = [listed, &current].map(|it| Bundle {
+            pending: None,
+            places: BTreeMap::new(),
+            ..it.bundle.clone()
+        });
+        if before != now {
+            self.screen.note(
+                TOPIC,
+                "the policy has changed meanwhile, so the edit is compared again",
+            );
+            return Err(Interruption::Superseded);
+        }
+        Ok(current)
+    }
+
+    fn replaced(&self, workspace: &Workspace) -> Option<Applied> {
+        Applied::if_replaced(self.directory.root(), &workspace.bundle)
     }
 
     fn prepare(&self, project: &Project, workspace: &Workspace) -> Result<Prepared, Failure> {
@@ -378,13 +427,21 @@ impl<'a> Reloader<'a> {
         if self.is_restricted {
             self.screen.note(TOPIC, restrictions::IN_EFFECT);
         }
+        let mut detail = String::new();
+        if self.is_replaced {
+            self.screen.note("warning", applied::REPLACED);
+            detail = format!("{}\n", applied::REPLACED);
+        }
         if let Some(warning) = relocation::warning(self.directory)? {
             self.screen.note("warning", &warning);
         }
         let request = self.confirmations.request(&self.file, changes).await?;
         self.save_status(
             State::Waiting,
-            &format!("confirm it with `controlplane approve {}`", request.short()),
+            &format!(
+                "{detail}confirm it with `controlplane approve {}`",
+                request.short()
+            ),
         );
         let decision = tokio::select! {
             decision = self.confirmations.decision(request) => decision?,

@@ -47,6 +47,7 @@ impl Resolver for Project {
         }
         Ok(ResolvedPath {
             normalized,
+            is_folder: paths.is_local && spellings.iter().any(|it| Path::new(it).is_dir()),
             is_missing: paths.is_local && !spellings.iter().any(|it| Path::new(it).exists()),
         })
     }

@@ -1,5 +1,6 @@
 //! A rule's identity is its content, and a restriction never waits.
 
+use contracts::bundle::Bundle;
 use policy::engine::Engine;
 use project::restrictions;
 
@@ -133,4 +134,78 @@ fn a_total_that_restarts_is_announced() {
             .any(|it| it.needs_confirmation && it.text.contains("starts at zero"))
     };
     assert!(restarts("9 per month") && !restarts("8 per day"));
+}
+
+#[test]
+fn a_total_stays_with_its_supplier() {
+    let rule = |name: &str, rest: &str| {
+        format!("{{ allow: office/pay, when: {{ name: {name} }}, limit: 100 EUR per month{rest} }}")
+    };
+    let total = |bundle: &Bundle, number: usize| {
+        let mut limits = bundle.limits.iter();
+        let found = limits.find(|it| it.1.matching.contains(&format!("rule-{number}")));
+        found.unwrap().0.clone()
+    };
+    let office = Office::new().applied(&format!("[{}, {}]", rule("a", ""), rule("b", "")));
+    let [a, b] = [1, 2].map(|it| total(&office.workspace.bundle, it));
+    let edited = [
+        rule("c", ""),
+        rule("[a, e]", ", user: approver"),
+        rule("d", ""),
+    ];
+    let bundle = office
+        .compile(&format!("[{}]", edited.join(", ")))
+        .plan
+        .bundle;
+    assert_eq!(total(&bundle, 2), a);
+    assert!(!bundle.limits.contains_key(&b));
+    let swapped = Office::new().applied(&format!("[{}, {}]", rule("b", ""), rule("a", "")));
+    assert_eq!(total(&swapped.workspace.bundle, 1), b);
+}
+
+#[test]
+fn a_large_payment_within_a_ceiling_needs_the_approvers_of_the_next_rule() {
+    let allow = "{ allow: office/pay, when: { name: a }, amount: up to 3000 EUR }";
+    let ask = "{ ask: office/pay, approvers: treasury, quorum: 2 }";
+    let teams = "teams: { treasury: [cfo, tom], legal: [lea] }";
+    let before = format!("[{allow}, {ask}]\n{teams}");
+    let office = Office::new().applied(&before);
+    let compiled = office.compile(&before);
+    let evaluator = compiled.evaluator();
+    for (cents, approvers) in [(40_000, None), (250_000, Some("2 of treasury"))] {
+        let outcome = compiled.outcome(
+            &evaluator,
+            &format!("pay name=a cents={cents} currency=EUR"),
+        );
+        assert_eq!(outcome.approvers.as_deref(), approvers, "{outcome:?}");
+    }
+    assert!(compiled.plan.warnings.concat().contains("above 500.00"));
+    let other = allow
+        .replace("allow", "approvers: legal, ask")
+        .replace("3000", "2900");
+    let changes = office
+        .compile(&format!("[{other}, {allow}, {ask}]\n{teams}"))
+        .plan
+        .changes;
+    assert!(
+        changes.iter().any(|it| it.text.starts_with("! looser")),
+        "{changes:?}"
+    );
+}
+
+#[test]
+fn a_check_without_a_workspace_accepts_an_emergency_stop() {
+    let plan = Office::new()
+        .compile(&format!("[{{ deny: '*' }}, {OPEN}]"))
+        .plan;
+    assert!(plan.ineffective.is_empty());
+    assert!(plan.warnings.concat().contains("rule 2: it has no effect"));
+}
+
+#[test]
+fn removing_a_schedule_needs_no_confirmation() {
+    let schedule = "[]\nschedules: { daily: { cron: '0 6 * * *', call: office/read } }";
+    let changes = Office::new().applied(schedule).compile("[]").plan.changes;
+    let found = changes.iter().find(|it| it.text == "- schedule daily");
+    assert!(!found.unwrap().needs_confirmation);
 }

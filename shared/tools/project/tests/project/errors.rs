@@ -75,7 +75,7 @@ fn each_mistake_names_its_line() {
         controlplane.yaml:3: rule 1: `limit` applies only to `allow`: move it to an `allow` rule
         controlplane.yaml:3: rule 1: none of its tools is known to move money: set `effect: money` and `amount` in their `overrides`
         controlplane.yaml:3: rule 1: unknown agent `nobody`: add it to `agents`, or use one of `approver`
-        controlplane.yaml:4: rule 1: unknown team `editor`: add it to `teams`, or did you mean `editors`?
+        controlplane.yaml:4: rule 1: unknown person or team `editor`: add it to `teams`, or did you mean `editors`?
         controlplane.yaml:4: rule 1: nobody could approve: add a member to the team
         controlplane.yaml:4: rule 1: 2 votes are required, but only 1 could vote: add members, or lower `quorum`
         controlplane.yaml:2: tool `own`: set exactly one of `command`, `url`, `openapi`, `functions` and `imported`

@@ -265,18 +265,20 @@ fn a_wrong_example_is_reported() {
     );
 }
 
-fn check_suppliers(count: usize) {
-    let rules = |count: usize| {
-        let all = (1..=count).map(|it| {
-            format!(
-                "{{ allow: office/pay, when: {{ name: s{it} }}, amount: up to {} EUR }}",
-                it % 400 + 1
-            )
-        });
-        all.collect::<Vec<_>>().join(", ")
-    };
+fn ceilings(count: usize) -> String {
+    let all = (1..=count).map(|it| {
+        format!(
+            "{{ allow: office/pay, when: {{ name: s{it} }}, amount: up to {} EUR }}",
+            it % 400 + 1
+        )
+    });
+    all.collect::<Vec<_>>().join(", ")
+}
+
+/// Returns the office with the ceilings applied.
+fn check_suppliers(count: usize) -> Office {
     let mut office = Office::new();
-    let [few, many] = [10, count].map(|it| office.compile(&format!("[{}]", rules(it))));
+    let [few, many] = [10, count].map(|it| office.compile(&format!("[{}]", ceilings(it))));
     let [few_bytes, bytes] =
         [&few, &many].map(|it| it.plan.bundle.policies["controlplane-rules.cedar"].len());
     assert!(bytes / count <= few_bytes / 10, "{few_bytes} {bytes}");
@@ -302,20 +304,16 @@ fn check_suppliers(count: usize) {
     office.workspace.bundle = many.plan.bundle;
     let denial = format!(
         "[{{ deny: office/pay, when: {{ name: s7 }} }}, {}]",
-        rules(count)
+        ceilings(count)
     );
     assert!(!office.compile(&denial).plan.needs_confirmation());
-    assert!(
-        office
-            .compile(&format!("[{}]", rules(count + 1)))
-            .plan
-            .needs_confirmation()
-    );
+    office
 }
 
 #[test]
 fn each_supplier_can_have_a_ceiling() {
-    check_suppliers(60);
+    let extended = check_suppliers(60).compile(&format!("[{}]", ceilings(61)));
+    assert!(extended.plan.needs_confirmation());
 }
 
 #[test]
@@ -378,6 +376,31 @@ fn a_restriction_covers_the_tools_that_have_the_path_under_another_name() {
     office
         .compile("[{ ask: office, when: { path: { under: /a } } }, { deny: office/move }]")
         .expect(&[("move source=/a/1 destination=/a/2", "deny rule_denies 2")]);
+}
+
+#[test]
+fn a_misspelled_currency_gets_a_warning() {
+    let compiled = Office::new().compile("[{ allow: office/pay, amount: up to 50 ERU }]");
+    let warnings = compiled.plan.warnings.concat();
+    assert!(
+        warnings.contains("`ERU` is not an ISO 4217 currency"),
+        "{warnings}"
+    );
+}
+
+#[test]
+fn a_path_cannot_leave_an_allowed_prefix() {
+    let rules = "[{ allow: office/write, when: { path: { startsWith: drafts/ } } }]";
+    Office::new().compile(rules).expect(&[
+        ("write path=drafts/a..b", "allow rule_allows 1"),
+        ("write path=drafts/../payroll", "ask argument_mismatch 1"),
+        ("write path=drafts/a/../..", "ask argument_mismatch 1"),
+        (r"write 'path=drafts/..\payroll'", "ask argument_mismatch 1"),
+        (
+            "write path=drafts/%2e%2e/payroll",
+            "ask argument_mismatch 1",
+        ),
+    ]);
 }
 
 #[test]

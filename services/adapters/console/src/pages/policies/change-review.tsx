@@ -121,9 +121,7 @@ export function MessageField({ initial = '' }: { initial?: string }) {
 
 /** A note from the compiler, as a sentence. */
 export function RuleNote({ text }: { text: string }) {
-  // The form has one field for people and teams.
-  const note = text.replace('unknown team `', 'unknown person or team `');
-  return <Message text={`${note.charAt(0).toUpperCase()}${note.slice(1)}${text.endsWith('?') ? '' : '.'}`} />;
+  return <Message text={`${text.charAt(0).toUpperCase()}${text.slice(1)}${text.endsWith('?') ? '' : '.'}`} />;
 }
 
 function ChangedRule({ kind, rule, number }: { kind: keyof typeof CHANGES; rule: Rule; number: number }) {

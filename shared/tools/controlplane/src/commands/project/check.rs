@@ -9,7 +9,7 @@ use local::up::project::{
     prepared::{self, Checked},
 };
 use project::{
-    examples::Evaluator,
+    examples,
     loaded::Project,
     plan::Plan,
     workspace::{Location, Workspace},
@@ -86,7 +86,10 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
     if args.call.is_present() {
         return args.call.run(&project, &plan, is_live, screen);
     }
-    verify(&project, &plan)?;
+    if !plan.ineffective.is_empty() {
+        return Err(project.source.failure(&plan.ineffective));
+    }
+    examples::verify(&project, &plan, System.now())?;
     prepared::destinations(&project, false, Checked::Fields)?;
     let mut warnings = plan.warnings.clone();
     if !args.locked {
@@ -137,18 +140,6 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
         lines.join("\n")
     });
     Ok(())
-}
-
-/// Fails for a rule without effect, and for an example with another verdict than expected.
-fn verify(project: &Project, plan: &Plan) -> Result<(), Failure> {
-    let mut problems = plan.ineffective.clone();
-    if !project.file.examples.is_empty() {
-        problems.extend(Evaluator::new(project, plan, System.now())?.failures());
-    }
-    if problems.is_empty() {
-        return Ok(());
-    }
-    Err(project.source.failure(&problems))
 }
 
 /// Returns `None` if the control plane is not running.

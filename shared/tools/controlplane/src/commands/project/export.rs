@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use client::failure::Failure;
 use contracts::{operations::notice::ListOutput, registry::OperationName};
 use local::up::directory::Settings;
+use local::up::project::status::{State, Status};
 use project::{
     bundle_directory,
     export::{CEDAR_DIRECTORY, Export},
@@ -35,7 +36,11 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
             existing.display()
         )));
     }
-    if let Some(status) = local::up::project::status::Status::read(&global.context_sibling(""))
+    let root = super::root_of(file)?;
+    let session = global.session("admin")?;
+    let mut workspace = Workspace::fetch(&session.api, Location::Remote, None).await?;
+    if let Some(status) = Status::read_for(&global.context_sibling(""), Some(&workspace.bundle))
+        && status.state == State::Applied
         && global.selected_workspace().is_none()
     {
         return Err(Failure::Usage(format!(
@@ -43,9 +48,6 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
             status.file.display()
         )));
     }
-    let root = super::root_of(file)?;
-    let session = global.session("admin")?;
-    let mut workspace = Workspace::fetch(&session.api, Location::Remote, None).await?;
     let generated = local::up::project::new_workspace();
     if let Some(principals) = &mut workspace.principals {
         principals.retain(|it| generated.principal(it.id.as_str()).is_none());

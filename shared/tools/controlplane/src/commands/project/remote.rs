@@ -13,6 +13,7 @@ use contracts::{
     manifest::SkillManifest,
     time::Timestamp,
 };
+use host::clock::{Ambient as _, System};
 use ops::keys;
 use project::{
     PRIVATE_DIRECTORY,
@@ -107,6 +108,13 @@ impl Comparison {
         let plan = Plan::new(&project, &placed)?;
         let screen = session.screen;
         screen.print_json_page(&json!({ "changes": plan.changes, "warnings": plan.warnings }));
+        if workspace.bundle.pending.is_some() {
+            let note = format!(
+                "an earlier edit is incomplete, but {}",
+                restrictions::IN_EFFECT
+            );
+            screen.with_notes_to_stderr().note("note", &note);
+        }
         for warning in &plan.warnings {
             screen.line(&screen.waiting(&format!("warning: {}", sanitize_text(warning))));
         }
@@ -165,7 +173,7 @@ pub async fn apply(args: Apply, global: &GlobalArgs) -> Result<(), Failure> {
         global.screen().with_notes_to_stderr().note(
             "warning",
             &format!(
-                "the file's restrictions are not applied: {}",
+                "cannot apply all of the file's restrictions: {}",
                 failure.chain()
             ),
         );
@@ -221,6 +229,7 @@ async fn apply_all(
         workspace,
         plan,
     } = Comparison::new(file, Location::Remote, &args.directory, global).await?;
+    project::examples::verify(&project, &plan, System.now())?;
     let screen = session.screen;
     if !plan.changes.is_empty() && !args.yes {
         let question = format!("apply this to workspace `{}`", session.api.workspace);

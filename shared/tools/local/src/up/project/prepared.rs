@@ -5,6 +5,7 @@ use std::{collections::BTreeMap, path::Path};
 use anyhow::Context as _;
 use client::{failure::Failure, secrets::write_private_json};
 use contracts::{ids::SkillKey, pointer};
+use host::clock::{Ambient as _, System};
 use journal::format_error_chain;
 use notifier::destinations::{Destinations, InvalidFile};
 use project::{
@@ -30,6 +31,7 @@ impl Prepared {
         has_own_destinations: bool,
     ) -> Result<Self, Failure> {
         let plan = Plan::new(project, workspace)?;
+        project::examples::verify(project, &plan, System.now())?;
         Ok(Self {
             servers: servers(project, &plan)?,
             destinations: destinations(project, has_own_destinations, Checked::Everything)?,

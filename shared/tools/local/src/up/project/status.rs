@@ -4,10 +4,11 @@ use std::path::{Path, PathBuf};
 
 use anyhow::Context as _;
 use client::secrets::{read_json, write_private_json};
-use contracts::canonical::Digest;
+use contracts::{bundle::Bundle, canonical::Digest};
 use project::source::Source;
 use serde::{Deserialize, Serialize};
 
+use super::applied::Applied;
 use crate::up::directory::Directory;
 
 /// The file's path in the data directory.
@@ -39,6 +40,8 @@ pub enum State {
     /// The edit waits for a confirmation.
     Waiting,
     Failed,
+    /// The file was applied, but `apply` has since replaced it with another version.
+    Replaced,
 }
 
 impl Status {
@@ -50,6 +53,18 @@ impl Status {
             && text.zip(current).is_some_and(|(read, now)| read != now)
         {
             status.state = State::Reading;
+        }
+        Some(status)
+    }
+
+    /// Like [`Self::read`], and also compares the file with the workspace's active policy.
+    pub fn read_for(data: &Path, active: Option<&Bundle>) -> Option<Self> {
+        let mut status = Self::read(data)?;
+        if status.state == State::Applied
+            && active.is_some_and(|it| Applied::if_replaced(data, it).is_some())
+        {
+            status.state = State::Replaced;
+            "see `controlplane diff`, and update this copy".clone_into(&mut status.detail);
         }
         Some(status)
     }

@@ -1,0 +1,93 @@
+//! The teams of a project file, and the people in them.
+
+use serde_json::{Value, json};
+use testkit::time::poll;
+
+use super::{Shop, call, edit_id, requested_edit};
+use crate::people::users::as_user;
+
+#[tokio::test]
+async fn a_user_from_the_command_line_votes_while_in_a_team() {
+    let shop = Shop::new("");
+    let world = shop.up().await;
+    let added = world.ask(&["user", "add", "dan", "--role", "submitter"]);
+    let token = added["token"].as_str().unwrap();
+    let has_roles = async |roles: Value| {
+        let is_recorded = async || {
+            let users = world.ask(&["user", "list"]);
+            let mut users = users["items"].as_array().unwrap().iter();
+            users.any(|it| it["id"] == "dan" && it["roles"] == roles)
+        };
+        poll("the roles of dan change", is_recorded).await;
+    };
+    let confirm = async |number: usize, rest: &str| {
+        shop.write(rest);
+        let question = world.process().nth_line(number, "apply this edit?").await;
+        world
+            .type_in(&["approve", edit_id(&question), "--yes"])
+            .exits(0);
+        world
+            .process()
+            .nth_line(number, "the edit is applied")
+            .await;
+    };
+    has_roles(json!(["submitter"])).await;
+    confirm(
+        1,
+        "teams: { buyers: [dan] }\nrules: [{ ask: shop/order, approvers: buyers }]",
+    )
+    .await;
+    has_roles(json!(["submitter", "approver"])).await;
+    let waiting = call(&world, "order", "a").await;
+    as_user(
+        &world,
+        "dan",
+        token,
+        &["approve", waiting["executionId"].as_str().unwrap(), "--yes"],
+    )
+    .exits(0);
+    poll("the call runs", async || shop.calls() == ["/order"]).await;
+
+    confirm(2, "").await;
+    has_roles(json!(["submitter"])).await;
+    as_user(&world, "dan", token, &["log"]).exits(0);
+    world.replays_without_differences();
+}
+
+#[tokio::test]
+async fn a_removed_approver_cannot_vote_while_the_edit_waits() {
+    let rules = "teams: { buyers: [ann, bob] }\nrules: [{ ask: shop/order, approvers: buyers }]";
+    let shop = Shop::new(&format!(
+        "people: {{ ann: approver, bob: approver }}\n{rules}"
+    ));
+    let world = shop.up().await;
+    let waiting = call(&world, "order", "a").await;
+    let approve = |name| {
+        world.type_in(&[
+            "--as",
+            name,
+            "approve",
+            waiting["executionId"].as_str().unwrap(),
+            "--yes",
+        ])
+    };
+    shop.write(&format!("people: {{ ann: approver }}\n{rules}"));
+    requested_edit(&world).await;
+    poll("bob loses access", async || {
+        world.type_in(&["--as", "bob", "approvals"]).code != 0
+    })
+    .await;
+    assert_ne!(approve("bob").code, 0);
+    assert!(shop.calls().is_empty());
+
+    shop.write(&format!(
+        "people: {{ ann: approver, bob: approver }}\n{rules}"
+    ));
+    poll("bob has access again", async || {
+        world.type_in(&["--as", "bob", "approvals"]).code == 0
+    })
+    .await;
+    approve("bob").exits(0);
+    poll("the call runs", async || shop.calls() == ["/order"]).await;
+    world.replays_without_differences();
+}
