@@ -70,10 +70,12 @@ impl Counted {
 }
 
 fn is_disjoint(one: &Condition, other: &Condition) -> bool {
-    let (Condition::Values(one), Condition::Values(other)) = (one, other) else {
-        return false;
-    };
-    one.iter().all(|it| other.iter().all(|other| it != other))
+    if let Condition::Values(one) = one
+        && let Condition::Values(other) = other
+    {
+        return one.iter().all(|it| other.iter().all(|other| it != other));
+    }
+    false
 }
 
 impl Compiler<'_> {

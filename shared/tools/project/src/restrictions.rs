@@ -66,7 +66,8 @@ pub async fn apply(
     }
     for (user, kept) in demotions(project, workspace) {
         let demoted = demote(api, user, kept).await.map_err(|failure| {
-            let (id, cause) = (&user.id, failure.chain());
+            let id = &user.id;
+            let cause = failure.chain();
             anyhow::anyhow!("any stricter rules apply, but `{id}` keeps the roles that the edit removes: {cause}")
         });
         *position = demoted?.or(position.take());

@@ -371,7 +371,8 @@ impl<'a> Reloader<'a> {
         if !is_listed {
             self.list(&prepared.plan.changes);
         }
-        let (data, planned) = (self.directory.root(), &prepared.plan.bundle);
+        let data = self.directory.root();
+        let planned = &prepared.plan.bundle;
         Applied::save(data, project, &[&workspace.bundle, planned])?;
         self.apply(project, &workspace, &prepared).await?;
         Applied::save(data, project, &[planned])?;
