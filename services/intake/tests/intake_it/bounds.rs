@@ -7,7 +7,7 @@ use serde_json::json;
 use testkit::{
     http::{self, Response, read_all},
     principals::token,
-    time::within,
+    time::{frozen, within},
 };
 use tokio::{
     io::{AsyncReadExt as _, AsyncWriteExt as _},
@@ -106,13 +106,16 @@ async fn requests_are_rate_limited_per_principal() {
         ..Limits::default()
     };
     let world = World::limited(limits).await;
-    for _ in 0..3 {
-        world.submit(&intent(echo())).await.ok();
-    }
-    let response = rate_limited(&world, "sam", "1 requests per second").await;
-    assert_eq!(response.header("retry-after"), Some("1"));
-    // Other callers are not affected.
-    world.submit_as("proxy", &intent(echo())).await.ok();
+    frozen(async {
+        for _ in 0..3 {
+            world.submit(&intent(echo())).await.ok();
+        }
+        let response = rate_limited(&world, "sam", "1 requests per second").await;
+        assert_eq!(response.header("retry-after"), Some("1"));
+        // Other callers are not affected.
+        world.submit_as("proxy", &intent(echo())).await.ok();
+    })
+    .await;
 }
 
 /// A rejected submission stores nothing, and submissions are accepted again as soon as the backlog shrinks.

@@ -27,6 +27,17 @@ pub fn thread_cpu_time() -> Duration {
     Duration::new(seconds, time.tv_nsec.try_into().unwrap())
 }
 
+/// Stops Tokio's clock during `work`, however slow the machine is. No timer expires meanwhile.
+pub async fn frozen<T>(work: impl Future<Output = T>) -> T {
+    // A paused clock jumps to the next timer whenever the runtime waits for I/O, unless a blocking task is running.
+    let (_running, finished) = std::sync::mpsc::channel::<()>();
+    tokio::task::spawn_blocking(move || finished.recv_timeout(WAIT_TIMEOUT));
+    tokio::time::pause();
+    let output = work.await;
+    tokio::time::resume();
+    output
+}
+
 /// Waits for something that must happen, and fails after a minute. This is long enough for a split leader election
 /// (18 s) on a busy machine.
 pub fn soon<T>(waiting: impl Future<Output = T>) -> impl Future<Output = T> {

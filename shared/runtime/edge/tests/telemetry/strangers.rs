@@ -148,8 +148,11 @@ async fn a_rejected_caller_is_counted_but_not_traced() {
 async fn an_authenticated_caller_is_traced_until_it_is_rate_limited() {
     let world = world().await;
     let own = own_token();
-    assert_eq!(world.ask("/v1/executions", Some(&own)).await, 200);
-    assert_eq!(world.ask("/v1/executions", Some(&own)).await, 429);
+    testkit::time::frozen(async {
+        assert_eq!(world.ask("/v1/executions", Some(&own)).await, 200);
+        assert_eq!(world.ask("/v1/executions", Some(&own)).await, 429);
+    })
+    .await;
     let counted = world.counted();
     assert_eq!(counted.len(), 2, "{counted:?}");
     let limited =
