@@ -3,7 +3,9 @@
 //!
 //! * `text`: rejects what databases split into tokens in different ways
 //! * `functions`: the functions without side effects
+//! * `fields`: rejects a call that is written like a column
 
+mod fields;
 mod functions;
 mod text;
 
@@ -31,7 +33,10 @@ pub fn is_read(sql: &str) -> bool {
         .filter_map(|it| Parser::parse_sql(it, sql).ok())
         .peekable();
     parsed.peek().is_some()
-        && parsed.all(|it| it.len() == 1 && it.visit(&mut OnlyReads).is_continue())
+        && parsed.all(|statements| match statements.as_slice() {
+            [only] => only.visit(&mut OnlyReads).is_continue() && fields::are_columns(only),
+            _ => false,
+        })
 }
 
 struct OnlyReads;

@@ -10,7 +10,7 @@ const TOKENS_MAX: usize = 2_000;
 const EFFECTS: &str = "into insert update delete merge drop alter create truncate grant revoke deny exec execute \
                        shutdown kill checkpoint reconfigure dbcc commit rollback revert setuser use waitfor nextval";
 
-const AMBIGUOUS: [&str; 7] = ["\\'", "\\\"", "\\`", "\"\"\"", "/*!", "/*m!", "/*+"];
+const AMBIGUOUS: [&str; 8] = ["u&\"", "\\'", "\\\"", "\\`", "\"\"\"", "/*!", "/*m!", "/*+"];
 
 pub(crate) fn is_plain(sql: &str) -> bool {
     if sql.len() > BYTES_MAX {

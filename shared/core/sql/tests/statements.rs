@@ -12,6 +12,8 @@ fn ordinary_queries_are_reads() {
         "SELECT TOP 5 [name] FROM [dbo].[users] WITH (NOLOCK)",
         "SELECT data->>'a', CAST(n AS numeric(10, 2)), tags[1] FROM \"Order\" WHERE id = ANY(ARRAY[1, 2]) AND id <> $1",
         "SELECT * FROM generate_series(1, 3)",
+        "SELECT o.tags[1], public.orders.id, t.tag FROM orders o, unnest(o.tags) AS t(tag)",
+        "SELECT j.key, j.value FROM t, json_each(t.data) j",
         "EXPLAIN SELECT 1",
         "SHOW TABLES",
         "DESCRIBE orders",
@@ -49,6 +51,26 @@ fn anything_else_is_not() {
         "SELECT 1 /* /* */ , sleep(5) -- */",
         r"SELECT 'a\', ' , sleep(5) -- '",
         "SELECT $$ ' $$, sleep(5) -- '",
+    ] {
+        assert!(!sql::is_read(statement), "{statement}");
+    }
+}
+
+#[test]
+fn a_call_that_is_written_like_a_column_is_not_a_read() {
+    for statement in [
+        "SELECT (77::oid).lo_unlink",
+        "SELECT ('ids'::regclass).\"nextval\"",
+        "SELECT t.ids[1].lo_unlink FROM t",
+        "SELECT $1.lo_unlink",
+        "SELECT x.lo_unlink FROM unnest(ARRAY[77]) X",
+        "SELECT unnest.lo_unlink FROM unnest(ARRAY[77])",
+        "SELECT generate_series.lo_unlink FROM pg_catalog.generate_series(77, 78)",
+        "SELECT x.lo_unlink FROM t, LATERAL abs(t.id) x(\"LO_UNLINK\")",
+        "SELECT (SELECT x.lo_unlink FROM abs(77) x) FROM abs(1) x(lo_unlink)",
+        "SELECT x.lo_unlink FROM CAST(77 AS oid) x",
+        r#"SELECT U&"\0078".lo_unlink FROM abs(77) x"#,
+        "SELECT u.pg_create_physical_replication_slot FROM user u",
     ] {
         assert!(!sql::is_read(statement), "{statement}");
     }
