@@ -149,6 +149,15 @@ mod tests {
     use super::*;
 
     #[test]
+    fn any_folder_name_survives_an_ascii_header() {
+        let bounds = json!({ "places": { "~": ["/home/josé/📁"] }, "inputs": [] });
+        let bounds: PathBounds = serde_json::from_value(bounds).unwrap();
+        let header = bounds.to_header();
+        assert!(header.is_ascii(), "{header}");
+        assert_eq!(serde_json::from_str::<PathBounds>(&header).unwrap(), bounds);
+    }
+
+    #[test]
     fn a_link_crosses_no_folder_that_a_rule_names() {
         let directory = tempfile::tempdir().unwrap();
         let root = directory.path().canonicalize().unwrap();

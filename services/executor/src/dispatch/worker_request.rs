@@ -249,7 +249,7 @@ impl Call {
         let policy = self.catalogue.active_policy(&self.workspace);
         let bounds = policy
             .and_then(|it| PathBounds::of(&it.bundle, &self.step.uses.key, &self.step.action));
-        headers.extend(bounds.map(|it| (path_bounds::HEADER.to_owned(), json!(it).to_string())));
+        headers.extend(bounds.map(|it| (path_bounds::HEADER.to_owned(), it.to_header())));
         let own = self.context().as_ref().map(span::traceparent);
         let traceparent = own.or_else(|| self.traceparent.clone());
         headers.extend(traceparent.map(|value| ("traceparent".to_owned(), value)));

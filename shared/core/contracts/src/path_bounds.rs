@@ -1,6 +1,9 @@
 //! What policy assumed about the paths in a call. Only the host that runs the tool can check it against the disk.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fmt::Write as _,
+};
 
 use serde::{Deserialize, Serialize};
 
@@ -29,6 +32,19 @@ pub struct BoundedInput {
 }
 
 impl PathBounds {
+    /// Returns JSON in ASCII. Given any other character, nats-py 2.9 discards all headers of the call.
+    pub fn to_header(&self) -> String {
+        let mut text = String::new();
+        for unit in serde_json::json!(self).to_string().encode_utf16() {
+            if let Some(byte) = u8::try_from(unit).ok().filter(u8::is_ascii) {
+                text.push(byte.into());
+            } else {
+                let _ = write!(text, "\\u{unit:04x}");
+            }
+        }
+        text
+    }
+
     /// Returns `None` if the bundle compares none of the action's inputs with a folder.
     pub fn of(bundle: &Bundle, skill: &SkillKey, action: &ActionName) -> Option<Self> {
         let entries = |table: &BTreeMap<String, BTreeSet<String>>| -> BTreeSet<String> {
