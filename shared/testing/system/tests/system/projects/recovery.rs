@@ -2,13 +2,13 @@
 
 use std::fs;
 
-use super::{Shop, call};
+use super::{Shop, call, requested_edit};
 use crate::{
     storage::{
         backups::{finish_review, restore},
         erasure::{erase, stop_when_idle},
     },
-    world::{World, directory},
+    world::{World, data_in, directory},
 };
 
 #[tokio::test]
@@ -83,6 +83,26 @@ async fn only_an_edit_needs_a_confirmation_after_a_restore_in_another_directory(
         call(&world, "drop", note.to_str().unwrap()).await["outcome"],
         "done"
     );
+}
+
+#[tokio::test]
+async fn a_restore_to_an_earlier_time_keeps_the_denial_of_a_waiting_edit() {
+    let shop = Shop::new("");
+    let lost = shop.up().await;
+    assert_eq!(call(&lost, "list", "a").await["outcome"], "done");
+    let at = testkit::time::now().to_string();
+    shop.write("rules: [{ deny: shop/list, when: { note: a } }, { allow: shop/drop }]");
+    requested_edit(&lost).await;
+    lost.stop().await;
+
+    let place = directory();
+    restore(&lost.data(), &data_in(place.path()), &["--at", &at])
+        .exits(0)
+        .stdout_has("kept the later prohibitions");
+    let world = World::up_in(place).await;
+    finish_review(&world);
+    assert_eq!(call(&world, "list", "a").await["outcome"], "denied");
+    assert_eq!(call(&world, "drop", "a").await["outcome"], "waiting");
 }
 
 #[tokio::test]

@@ -11,14 +11,27 @@ use serde_json::Value;
 /// The length to which a name is shortened, so that it is valid with a suffix.
 const NAME_CHARS_MAX: usize = 40;
 
-/// Returns `then` with the restrictions of `latest`. Its new `forbid` policies go into `file`, and `suffix` makes their
-/// names unique.
+/// Returns `then` with the restrictions of `latest`, including those of its pending edit. The new `forbid` policies go into
+/// `file`, and `suffix` makes their names unique.
 pub(super) fn with_later_prohibitions(
     then: &Bundle,
     latest: &Bundle,
     file: &str,
     suffix: u64,
 ) -> anyhow::Result<Bundle> {
+    // An edit that was pending then is part of `latest`, unless it was reverted.
+    let then = Bundle {
+        pending: None,
+        ..then.clone()
+    };
+    let bundle = restrict(&then, latest, file, &suffix.to_string())?;
+    match latest.edited() {
+        Some(edited) => restrict(&bundle, &edited, file, &format!("{suffix}p")),
+        None => Ok(bundle),
+    }
+}
+
+fn restrict(then: &Bundle, latest: &Bundle, file: &str, suffix: &str) -> anyhow::Result<Bundle> {
     let mut bundle = then.clone();
     let known = prohibitions(then)?;
     let known = known.values().map(meaning).collect::<Result<Vec<_>, _>>()?;
@@ -48,7 +61,11 @@ pub(super) fn with_later_prohibitions(
     if !kept.is_empty() {
         let text = kept.join("\n\n") + "\n";
         add_declarations(&mut bundle, latest, &text, &ids);
-        bundle.policies.insert(file.to_owned(), text);
+        bundle
+            .policies
+            .entry(file.to_owned())
+            .or_default()
+            .push_str(&text);
     }
     restrict_settings(&mut bundle, latest);
     Ok(bundle)
