@@ -2,6 +2,7 @@
 
 use contracts::{
     facts::Amount,
+    ids::ExecutionId,
     operations::summary::{PartKind, Sentence, SentencePart},
     truncate,
     wording::{format_money, sanitize_text},
@@ -37,8 +38,8 @@ impl Reasons {
         let mut reasons = reasons.into_iter().filter(|it| !it.trim().is_empty());
         let mut result = Self::default();
         if let Some(first) = reasons.next() {
-            let headline = match CITATIONS.into_iter().find_map(|it| first.split_once(it)) {
-                Some((headline, _)) => {
+            let headline = match before_citation(first) {
+                Some(headline) => {
                     result.add_detail(sources, first);
                     headline
                 }
@@ -92,6 +93,13 @@ impl Reasons {
             self.details.push(text);
         }
     }
+}
+
+/// A rule's own `reason` can have the words of a citation, but cites nothing.
+fn before_citation(reason: &str) -> Option<&str> {
+    let (before, rest) = CITATIONS.into_iter().find_map(|it| reason.split_once(it))?;
+    let cited = rest.split([' ', ',']).next()?;
+    (cited.parse::<u32>().is_ok() || cited.parse::<ExecutionId>().is_ok()).then_some(before)
 }
 
 /// Splits reasons that were recorded as one text. A semicolon inside a quoted value separates nothing.

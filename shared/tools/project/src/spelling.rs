@@ -39,7 +39,7 @@ pub(crate) fn normalize(file: &mut Value) -> Vec<Problem> {
         if !empty.is_empty()
             && let Some(fields) = rule.as_object_mut()
         {
-            fields.retain(|name, it| !it.is_null() && (name != "amount" || it != ""));
+            fields.retain(|_, it| !is_blank(it));
             if is_allow {
                 // See `Rule::is_unfinished`.
                 fields.insert("amount".to_owned(), "".into());
@@ -65,7 +65,6 @@ fn normalize_quantities(entry: &mut Value) {
 
 /// Returns the pointers of the conditions in an object that have no value.
 fn empty_fields(entry: &Value, at: &str) -> Vec<String> {
-    let is_blank = |it: &Value| it.is_null() || it.as_str().is_some_and(|it| it.trim().is_empty());
     let is_empty = |it: &Value| {
         is_blank(it)
             || it
@@ -79,4 +78,8 @@ fn empty_fields(entry: &Value, at: &str) -> Vec<String> {
         .filter(|it| is_empty(it.1))
         .map(|it| pointer::join(at, it.0))
         .collect()
+}
+
+fn is_blank(value: &Value) -> bool {
+    value.is_null() || value.as_str().is_some_and(|it| it.trim().is_empty())
 }

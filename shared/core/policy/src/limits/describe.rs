@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use contracts::{
     bundle::Bundle,
-    facts::{Actor, StepFacts},
+    facts::{Actor, CauseCode, StepFacts},
     limit::{Limit, LimitStanding, Window},
     wording::{count, format_money, quote_value, sanitize_text},
 };
@@ -53,8 +53,14 @@ pub(crate) fn step_usage(
     step: &StepFacts,
     ruling: &Ruling,
 ) -> Vec<String> {
+    let is_exceeded = |id: &String| {
+        let mut causes = ruling.causes.iter();
+        causes.any(|it| it.code == CauseCode::LimitExceeded && it.rule == engine.rule_number(id))
+    };
     let limits = engine.covering_limits(step).filter(|(_, limit)| {
-        limit.matching.is_empty() || !limit.matching.is_disjoint(&ruling.automatic_by)
+        limit.matching.is_empty()
+            || !limit.matching.is_disjoint(&ruling.automatic_by)
+            || limit.matching.iter().any(is_exceeded)
     });
     let description = limits.filter_map(|(name, limit)| {
         let usage = step.limits.get(name)?;

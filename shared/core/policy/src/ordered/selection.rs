@@ -67,9 +67,9 @@ impl<'a> Selection<'a> {
         }
         let failures = missed
             .into_iter()
-            .filter_map(|it| Some((it, it.first_failure(request, entities)?)));
-        if let Some((rule, (_, label))) =
-            failures.min_by_key(|(_, (passed, label))| Reverse((label.kind, *passed)))
+            .filter_map(|it| Some((it, it.miss(request, entities)?)));
+        if let Some((rule, Miss { label, .. })) =
+            failures.min_by_key(|it| Reverse(it.1.closeness()))
         {
             // The default policy might let a call run that exceeds a limit.
             if selection.decided.is_none() && label.kind == ConditionKind::Limit {
@@ -129,27 +129,54 @@ impl<'a> Selection<'a> {
     }
 }
 
+/// How an `allow` fails to match a call.
+struct Miss<'a> {
+    /// The first condition that fails.
+    label: &'a ConditionLabel,
+    /// The number of conditions on arguments that hold.
+    matching_arguments: usize,
+}
+
+impl Miss<'_> {
+    /// A rule that fails only on its amount or limit is closest. Next is the one that is about the call's own values, such
+    /// as its supplier.
+    fn closeness(&self) -> impl Ord + use<> {
+        let kind = self.label.kind;
+        (
+            kind.max(ConditionKind::Argument),
+            self.matching_arguments,
+            kind,
+        )
+    }
+}
+
 impl OrderedRule {
-    /// Returns the first condition that fails, and the number that hold before it. Returns `None` for another tool.
-    fn first_failure(
-        &self,
-        request: &Request,
-        entities: &Entities,
-    ) -> Option<(usize, &ConditionLabel)> {
-        let mut passed = 0;
+    /// Returns `None` if the rule is for other tools.
+    fn miss(&self, request: &Request, entities: &Entities) -> Option<Miss<'_>> {
+        let mut failed = None;
+        let mut matching_arguments = 0;
         for condition in &self.conditions {
+            let label = condition.label.as_ref();
+            let is_argument = label.is_some_and(|it| it.kind == ConditionKind::Argument);
+            if failed.is_some() && !is_argument {
+                continue;
+            }
             let expression = condition
                 .expression
                 .get_or_init(|| condition.text.parse().ok())
                 .as_ref()?;
-            if !matches!(
+            if matches!(
                 eval_expression(request, entities, expression),
                 Ok(EvalResult::Bool(true))
             ) {
-                return Some((passed, condition.label.as_ref()?));
+                matching_arguments += usize::from(is_argument);
+            } else {
+                failed.get_or_insert(label?);
             }
-            passed += usize::from(condition.label.is_some());
         }
-        None
+        Some(Miss {
+            label: failed?,
+            matching_arguments,
+        })
     }
 }

@@ -156,6 +156,21 @@ fn the_first_reason_is_the_condition_that_failed() {
 }
 
 #[test]
+fn the_reason_names_the_rule_for_the_calls_own_supplier() {
+    let compiled = Office::new().compile(
+        "[{ allow: office/pay, when: { currency: EUR, name: a } }, { allow: office/pay, when: { currency: EUR, name: b } },
+            { allow: office/pay, user: approver, when: { name: c } }, { allow: office/pay, when: { name: d }, limit: 20 EUR per day }]",
+    );
+    compiled.expect(&[
+        ("pay name=b cents=1 currency=USD", "ask argument_mismatch 2"),
+        ("pay name=c cents=1 currency=USD", "ask other_caller 3"),
+    ]);
+    let outcome = compiled.outcome(&compiled.evaluator(), "pay name=d cents=2500 currency=EUR");
+    let is_total = |it: &String| it.starts_with("the total for rule 4") && it.contains("25.00 EUR");
+    assert!(outcome.reasons.iter().any(is_total), "{outcome:?}");
+}
+
+#[test]
 fn rules_select_people_and_teams() {
     let compiled = Office::new().compile(
         "[{ deny: office/write, user: [contractors, anm] }, { allow: office/write, user: staff }]\nteams: { contractors: [gus], staff: [ann, gus] }",
@@ -196,9 +211,11 @@ fn an_allow_with_an_empty_value_is_an_error_and_matches_nothing() {
         );
         compiled.expect(&[("pay name=a cents=1 currency=EUR", "ask")]);
     }
-    office
-        .compile("[{ deny: office/read, user: }]")
-        .expect(&[("read", "deny rule_denies 1")]);
+    for field in ["user:", "user: ''", "agent: ' '"] {
+        office
+            .compile(&format!("[{{ deny: office/read, {field} }}]"))
+            .expect(&[("read", "deny rule_denies 1")]);
+    }
 }
 
 #[test]

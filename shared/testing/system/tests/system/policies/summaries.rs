@@ -20,7 +20,7 @@ use crate::{
 const RULES: &str = "rules:
   - deny: bank/refund
     when: { body.account: frozen }
-    reason: This account is frozen.
+    reason: 'This account is frozen: attempt no refund.'
   - allow: bank/refund
     amount: up to 10 EUR
   - ask: bank/refund
@@ -155,7 +155,10 @@ async fn each_outcome_names_who_decided_and_why() {
     let denied = bank.reaches(&frozen, "denied").await;
     assert_eq!(
         words(&denied)[1..],
-        ["Denied by rule 1", "This account is frozen"]
+        [
+            "Denied by rule 1",
+            "This account is frozen: attempt no refund"
+        ]
     );
 
     let failed = bank.reaches(&closed, "failed").await;
