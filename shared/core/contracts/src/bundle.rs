@@ -8,6 +8,7 @@ use serde_json::{Map, Value};
 
 use crate::{
     canonical::{Digest, NotCanonical, Version},
+    ids::ScheduleId,
     limit::{InputType, Limit},
     plan::{Finding, RiskTier},
     task::TaskSettings,
@@ -87,6 +88,8 @@ pub struct PendingEdit {
     pub visible: BTreeMap<String, VisibleInput>,
     pub limits: BTreeMap<String, Limit>,
     pub trial: BTreeSet<String>,
+    /// The schedules that were disabled because the edit removes them. They run again if it is reverted.
+    pub stopped_schedules: BTreeSet<ScheduleId>,
 }
 
 /// The settings that an administrator distributes to the hooks of coding agents.
@@ -199,6 +202,7 @@ impl Bundle {
             visible,
             limits,
             trial,
+            ..
         } = *bundle.pending.take()?;
         Some(Self {
             policies,
@@ -207,6 +211,11 @@ impl Bundle {
             trial,
             ..bundle
         })
+    }
+
+    /// See [`PendingEdit::stopped_schedules`].
+    pub fn stopped_schedules(&self) -> impl Iterator<Item = &ScheduleId> {
+        self.pending.iter().flat_map(|it| &it.stopped_schedules)
     }
 
     /// Returns the visible inputs, including those that only the pending edit has.

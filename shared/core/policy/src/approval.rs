@@ -103,12 +103,7 @@ pub(crate) fn strictest<'a>(
     if rule.eligible.is_empty() {
         return Err(UnsatisfiableApproval::NoCommonApprovers);
     }
-    let others: BTreeSet<Eligible> = rule
-        .eligible
-        .iter()
-        .filter(|eligible| **eligible != Eligible::Principal(requester.id.clone()))
-        .cloned()
-        .collect();
+    let others = without_requester(&rule.eligible, requester);
     if !can_reach_quorum(rule.quorum, &others) {
         return Err(UnsatisfiableApproval::QuorumUnreachable {
             quorum: rule.quorum,
@@ -116,6 +111,58 @@ pub(crate) fn strictest<'a>(
         });
     }
     Ok(rule)
+}
+
+/// Returns the rule that applies while an edit waits. Votes that satisfy it always satisfy `confirmed`. They satisfy `edited`
+/// too, unless that would take a vote from each of two groups, which one rule cannot require.
+pub(crate) fn during_edit(
+    confirmed: &ApprovalRule,
+    edited: &ApprovalRule,
+    requester: &Actor,
+) -> ApprovalRule {
+    if edited.implies(confirmed) {
+        return edited.clone();
+    }
+    if confirmed.implies(edited) {
+        return confirmed.clone();
+    }
+    let anyone = Eligible::Grant(APPROVE_GRANT.to_owned());
+    let common = if edited.eligible.contains(&anyone) {
+        confirmed.eligible.clone()
+    } else if confirmed.eligible.contains(&anyone) {
+        edited.eligible.clone()
+    } else {
+        &confirmed.eligible & &edited.eligible
+    };
+    let can_reach =
+        |quorum, eligible| can_reach_quorum(quorum, &without_requester(eligible, requester));
+    let highest = confirmed.quorum.max(edited.quorum);
+    let added = &edited.eligible - &common;
+    // With this many votes of their own, the added approvers would need too few of the confirmed ones.
+    let excess = highest - confirmed.quorum + 1;
+    let (quorum, eligible) = if can_reach(highest, &common) {
+        (highest, &common)
+    } else if can_reach(highest, &edited.eligible) && !can_reach(excess, &added) {
+        (highest, &edited.eligible)
+    } else {
+        let reachable =
+            (confirmed.quorum..=highest).rfind(|it| can_reach(*it, &confirmed.eligible));
+        (reachable.unwrap_or(confirmed.quorum), &confirmed.eligible)
+    };
+    ApprovalRule {
+        quorum,
+        eligible: eligible.clone(),
+        expires_after_ms: confirmed.expires_after_ms.min(edited.expires_after_ms),
+        plan_hash_required: confirmed.plan_hash_required || edited.plan_hash_required,
+        deputies: intersect_voters(&confirmed.deputies, &edited.deputies),
+        edit_and_approve: confirmed.edit_and_approve && edited.edit_and_approve,
+    }
+}
+
+fn without_requester(eligible: &BTreeSet<Eligible>, requester: &Actor) -> BTreeSet<Eligible> {
+    let mut others = eligible.clone();
+    others.remove(&Eligible::Principal(requester.id.clone()));
+    others
 }
 
 fn is_approver(voter: &Deputy) -> bool {

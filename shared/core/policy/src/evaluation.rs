@@ -195,7 +195,7 @@ pub(crate) fn evaluate_cached(
     let evaluate = || {
         let with = |engine| evaluate_uncached(engine, facts, moved.as_ref(), step, dynamic);
         match &engine.pending {
-            Some(pending) => engine.stricter(with(engine), with(pending)),
+            Some(pending) => engine.stricter(with(engine), with(pending), &facts.actor),
             None => with(engine),
         }
     };

@@ -4,11 +4,11 @@ use std::collections::BTreeSet;
 
 use contracts::{
     bundle::{Bundle, BundleFinding},
-    facts::StepVerdict,
+    facts::{Actor, StepVerdict},
     limit::Limit,
 };
 
-use crate::{bundle_error::BundleError, engine::Engine, survey::is_looser};
+use crate::{approval, bundle_error::BundleError, engine::Engine, survey::is_looser};
 
 /// Marks the IDs of the edit's policies in a verdict.
 pub(crate) const SUFFIX: &str = ".pending";
@@ -62,8 +62,13 @@ impl Engine {
         Ok(self)
     }
 
-    /// Returns the stricter of two verdicts. If each requires other approvers, the confirmed ones decide.
-    pub(crate) fn stricter(&self, confirmed: StepVerdict, mut edited: StepVerdict) -> StepVerdict {
+    /// Returns the stricter of two verdicts. If both require approval, their requirements are combined.
+    pub(crate) fn stricter(
+        &self,
+        confirmed: StepVerdict,
+        mut edited: StepVerdict,
+        requester: &Actor,
+    ) -> StepVerdict {
         for id in edited
             .policy_ids
             .iter_mut()
@@ -72,7 +77,10 @@ impl Engine {
         {
             id.push_str(SUFFIX);
         }
+        let rules = confirmed.approval.as_ref().zip(edited.approval.as_ref());
+        let combined = rules.map(|(old, new)| approval::during_edit(old, new, requester));
         let is_stricter = (is_looser(&confirmed, &edited) && !is_looser(&edited, &confirmed))
+            || (combined.is_some() && edited.tier > confirmed.tier)
             || (edited.verdict == confirmed.verdict
                 && edited.confirmation.is_some()
                 && confirmed.confirmation.is_none());
@@ -82,6 +90,7 @@ impl Engine {
             (confirmed, edited)
         };
         if verdict.verdict == other.verdict {
+            verdict.approval = combined;
             verdict.confirmable = other.confirmable.and(verdict.confirmable);
             verdict.excludes_standing |= other.excludes_standing;
         }

@@ -3,6 +3,7 @@
 use contracts::{
     bundle::Bundle,
     canonical::Digest,
+    hold::PROPAGATION_DELAY_MAX,
     ids::{ExecutionId, SkillKey, SkillVersion},
     manifest::SkillManifest,
     operations::principal,
@@ -15,6 +16,11 @@ use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use serde_json::{Value, json};
 
 use crate::{api::Api, failure::Failure};
+
+/// Waits until every service authenticates with the changes to principals that have been made so far.
+pub async fn wait_for_principals() {
+    tokio::time::sleep(PROPAGATION_DELAY_MAX).await;
+}
 
 /// Returns the items of all pages of a list. `input` is an object.
 pub async fn all_items<T: DeserializeOwned>(

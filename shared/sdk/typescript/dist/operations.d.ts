@@ -2770,6 +2770,8 @@ export interface VisibleInput {
 export interface PendingEdit {
     limits?: Record<string, Limit>;
     policies?: Record<string, string>;
+    /** The schedules that were disabled because the edit removes them. They run again if it is reverted. */
+    stoppedSchedules?: string[];
     trial?: string[];
     visible?: Record<string, VisibleInput>;
 }

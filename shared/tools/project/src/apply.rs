@@ -86,7 +86,24 @@ impl<H: Host> Applier<'_, H> {
         self.cancel_stranded().await?;
         self.set_principals().await?;
         self.change_roles(Direction::Add).await?;
+        if self.changes_access() {
+            calls::wait_for_principals().await;
+        }
         self.set_schedules().await
+    }
+
+    /// Returns whether someone's permissions change. A new principal's token works at once.
+    fn changes_access(&self) -> bool {
+        let people = &self.plan.people;
+        let mut managed = people.managed.iter();
+        !people.changed_roles.is_empty()
+            || !people
+                .leaving(self.workspace, &self.plan.earlier)
+                .is_empty()
+            || managed.any(|(id, account)| {
+                let existing = self.workspace.active(id.as_str());
+                existing.is_some_and(|it| account.differs_from(it))
+            })
     }
 
     async fn send(
@@ -268,9 +285,7 @@ impl<H: Host> Applier<'_, H> {
                         self.admin.call(OperationName::PrincipalAdd, &input).await?;
                     self.host.save_token(id, Some(&output.token))?;
                 }
-                Some(existing)
-                    if roles_of(existing) != account.roles || existing.grants != grants =>
-                {
+                Some(existing) if account.differs_from(existing) => {
                     let input = json!({ "principalId": id, "roles": account.roles, "grants": grants, "basedOn": existing.version });
                     self.send(self.admin, OperationName::PrincipalChange, &input)
                         .await?;
@@ -355,7 +370,8 @@ impl<H: Host> Applier<'_, H> {
         for input in &plan.schedules {
             let id = &input.schedule_id;
             let mut existing = self.workspace.schedules.iter().flatten();
-            let is_disabled = existing.any(|it| it.schedule_id == *id && it.disabled_at.is_some());
+            let is_disabled = existing.any(|it| it.schedule_id == *id && it.disabled_at.is_some())
+                && self.workspace.bundle.stopped_schedules().all(|it| it != id);
             if is_disabled && plan.earlier.schedules.get(id) == plan.record.schedules.get(id) {
                 self.host.warn(&format!(
                     "the schedule `{id}` stays disabled until its entry changes"

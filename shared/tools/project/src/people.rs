@@ -48,6 +48,10 @@ impl Account {
         }
     }
 
+    pub(crate) fn differs_from(&self, existing: &PrincipalSummary) -> bool {
+        roles_of(existing) != self.roles || existing.grants != self.grants_after(&existing.grants)
+    }
+
     /// Returns the individual grants once the file is applied. It keeps those that it does not manage.
     pub(crate) fn grants_after(&self, existing: &BTreeSet<String>) -> BTreeSet<String> {
         let mut grants = existing.clone();

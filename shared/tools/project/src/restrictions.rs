@@ -1,15 +1,17 @@
 //! Applies the restrictions of an edit whose other parts must wait, for a confirmation, a second administrator or a server.
 //! The active policy stays as it is, and gains the file's rules as a [pending edit](policy::pending).
-//! Users lose the roles that the edit takes from them.
+//! The tools and schedules that the edit removes stop, and users lose the roles that it takes from them.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use client::{api::Api, calls, failure::Failure};
 use contracts::{
-    bundle::{Bundle, PendingEdit},
+    bundle::{ALL_TOOLS, Bundle, PendingEdit},
     facts::ActorType,
+    ids::{ScheduleId, SkillKey},
     operations::{
         principal::{ChangeInput, ChangeOutput, PrincipalSummary},
+        schedule::DisableOutput,
         several::Several,
     },
     position::Positions,
@@ -24,11 +26,13 @@ use policy::{
     survey::{Survey, Tool},
 };
 use rules::{
+    cedar::{ANY_ACTION, Policy},
     compile::Compiled,
     people::roles_of,
     report::is_protection,
     scope::{Scope, Skill},
 };
+use serde_json::json;
 
 use crate::{
     loaded::Project,
@@ -41,7 +45,9 @@ use crate::{
 };
 
 /// What commands report while an edit is pending.
-pub const IN_EFFECT: &str = "its restrictions already apply: each call gets the stricter verdict of the old and the new rules, and removed roles are withdrawn";
+pub const IN_EFFECT: &str = "its restrictions already apply: each call gets the stricter verdict of the old and the new rules, and removed tools, schedules and roles are suspended";
+
+const REMOVED_TOOLS_FILE: &str = "controlplane-removed.cedar";
 
 /// Makes the file's restrictions take effect. Returns whether it has any, and updates `position` if the policy changes.
 pub async fn apply(
@@ -53,7 +59,7 @@ pub async fn apply(
     let Some(bundle) = bundle(project, workspace) else {
         return Ok(false);
     };
-    let mut is_restricted = bundle.pending.is_some();
+    let is_restricted = bundle.pending.is_some();
     if bundle != workspace.bundle {
         let verb = if is_restricted { "Apply" } else { "Withdraw" };
         let message = format!(
@@ -64,16 +70,26 @@ pub async fn apply(
             .await?
             .position;
     }
-    for (user, kept) in demotions(project, workspace) {
+    let demotions = demotions(project, workspace);
+    let has_demotions = !demotions.is_empty();
+    for (user, kept) in demotions {
         let demoted = demote(api, user, kept).await.map_err(|failure| {
             let id = &user.id;
             let cause = failure.chain();
             anyhow::anyhow!("any stricter rules apply, but `{id}` keeps the roles that the edit removes: {cause}")
         });
         *position = demoted?.or(position.take());
-        is_restricted = true;
     }
-    Ok(is_restricted)
+    for id in removed_schedules(project, workspace) {
+        let reason = format!("an edit removes it from {}", project.file_name());
+        let input = json!({ "scheduleId": id, "reason": reason });
+        let output: DisableOutput = api.call(OperationName::ScheduleDisable, &input).await?;
+        *position = output.position.or(position.take());
+    }
+    if has_demotions {
+        calls::wait_for_principals().await;
+    }
+    Ok(is_restricted || has_demotions)
 }
 
 /// Returns the active bundle with the file's restrictions, or `None` if its new rules have an error.
@@ -84,20 +100,66 @@ pub fn bundle(project: &Project, workspace: &Workspace) -> Option<Bundle> {
     };
     let earlier = Record::of(&bundle);
     let is_unused = workspace.version == NO_POLICY && bundle.project.is_none();
-    if is_unused || (earlier.has_rules_of(&project.file) && !earlier.is_outdated()) {
+    let denials = removed_tool_denials(project, &earlier);
+    let stopped = removed_schedules(project, workspace).chain(workspace.bundle.stopped_schedules());
+    let stopped: BTreeSet<_> = stopped.cloned().collect();
+    let is_certain = earlier.is_outdated() || !denials.is_empty() || !stopped.is_empty();
+    if is_unused || (earlier.has_rules_of(&project.file) && !is_certain) {
         return Some(bundle);
     }
     let compiled = compile(project, workspace, &earlier)?;
     let edited: Bundle =
         serde_json::from_value(with_generated(project, &compiled, &bundle, &earlier)).ok()?;
-    let [old, new] = [&bundle, &edited].map(|it| Engine::load(&places::assumed(project, it)).ok());
-    if earlier.is_outdated() || is_stricter(&new?, &old?, workspace) {
-        bundle.pending = Some(Box::new(without_conflicts(edited, &bundle)));
+    let load = |it| Engine::load(&places::assumed(project, it)).ok();
+    if is_certain || is_stricter(&load(&edited)?, &load(&bundle)?, workspace) {
+        let mut pending = without_conflicts(edited, &bundle);
+        pending.stopped_schedules = stopped;
+        if !denials.is_empty() {
+            pending
+                .policies
+                .insert(REMOVED_TOOLS_FILE.to_owned(), denials.join("\n\n"));
+        }
+        bundle.pending = Some(Box::new(pending));
         if workspace.location == Location::Local && bundle.places.is_empty() {
             bundle.places = places::here(project, &bundle);
         }
     }
     Some(bundle)
+}
+
+/// Returns a policy for each skill of the tools that the edit removes.
+fn removed_tool_denials(project: &Project, earlier: &Record) -> Vec<String> {
+    let removed = earlier
+        .tools
+        .iter()
+        .filter(|it| !project.file.tools.contains_key(it.0));
+    let deny = |(number, key): (u32, &SkillKey)| Policy {
+        id: format!("removed-tool-{number}"),
+        annotations: vec![(
+            "reason",
+            format!("an edit of the project file removes `{key}`"),
+        )],
+        labels: Vec::new(),
+        is_permit: false,
+        action: ANY_ACTION,
+        resource: Scope::Pattern(key.clone(), ALL_TOOLS.to_owned()).constraint(),
+        when: Vec::new(),
+        unless: Vec::new(),
+    };
+    let skills = (1..).zip(removed.flat_map(|it| &it.1.skills));
+    skills.map(|it| deny(it).text()).collect()
+}
+
+/// Returns the schedules that still run, although the edit removes them.
+fn removed_schedules<'a>(
+    project: &'a Project,
+    workspace: &'a Workspace,
+) -> impl Iterator<Item = &'a ScheduleId> {
+    let managed = Record::of(&workspace.bundle).schedules;
+    let all = workspace.schedules.iter().flatten();
+    all.filter(|it| it.disabled_at.is_none())
+        .map(|it| &it.schedule_id)
+        .filter(move |id| managed.contains_key(*id) && !project.file.schedules.contains_key(*id))
 }
 
 /// Returns the users who lose a role through the edit, each with the roles that remain.
@@ -167,7 +229,7 @@ fn compile(project: &Project, workspace: &Workspace, earlier: &Record) -> Option
         .tools
         .keys()
         .filter(|it| !tools.contains_key(*it))
-        .map(contracts::ids::SkillKey::as_str)
+        .map(SkillKey::as_str)
         .collect();
     let mut available = project.clone();
     for rule in &mut available.file.rules {

@@ -2970,6 +2970,8 @@ class PendingEdit(TypedDict):
 
     limits: NotRequired[dict[str, Limit]]
     policies: NotRequired[dict[str, str]]
+    # The schedules that were disabled because the edit removes them. They run again if it is reverted.
+    stoppedSchedules: NotRequired[list[str]]
     trial: NotRequired[list[str]]
     visible: NotRequired[dict[str, VisibleInput]]
 

@@ -2,6 +2,7 @@
 
 mod recovery;
 mod remote;
+mod removals;
 mod suggest;
 mod teams;
 

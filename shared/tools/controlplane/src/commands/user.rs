@@ -14,10 +14,9 @@ mod target;
 use std::collections::BTreeSet;
 
 use auth::principals::{Credential, assignable::AssignableGrant, token_hash};
-use client::{failure::Failure, secrets::random_secret};
+use client::{calls::wait_for_principals, failure::Failure, secrets::random_secret};
 use contracts::{
     facts::ActorType,
-    hold::PROPAGATION_DELAY_MAX,
     ids::{PrincipalId, WorkspaceId},
     operations::principal::{AddInput, ChangeOutput, ReinstateInput, RotateInput, TokenOutput},
     principal::{OVERLAP_MINUTES_DEFAULT, PrincipalSource},
@@ -29,7 +28,6 @@ use journal::permissions::caller_name;
 use ops::users;
 use serde_json::json;
 use terminal::{screen::Screen, session::GlobalArgs};
-use tokio::time::sleep;
 
 use self::target::{Target, TargetArgs};
 
@@ -128,7 +126,7 @@ pub async fn run(command: Command, global: &GlobalArgs) -> Result<(), Failure> {
                 .api
                 .call(OperationName::PrincipalReinstate, &input)
                 .await?;
-            sleep(PROPAGATION_DELAY_MAX).await;
+            wait_for_principals().await;
             let id = &output.principal.id;
             let text =
                 || format!("`{id}` can sign in again, without its earlier executions and votes");
@@ -210,7 +208,7 @@ added_at: Some(System.now()),
             })?;
             if is_revoked || is_reused {
                 // The name is rejected until intake has recorded the change to the file.
-                sleep(PROPAGATION_DELAY_MAX).await;
+                wait_for_principals().await;
             }
             let advice = if file::belongs_to_context(&location, global) {
                 ""

@@ -107,6 +107,47 @@ fn the_stricter_verdict_applies_until_a_mixed_edit_is_confirmed() {
 }
 
 #[test]
+fn a_higher_quorum_and_a_smaller_team_apply_while_new_approvers_wait() {
+    let file = |terms: &str| {
+        format!(
+            "[{{ ask: office/send, {terms} }}]\npeople: {{ a: approver, b: approver, c: approver, d: approver }}"
+        )
+    };
+    for (before, after, meanwhile) in [
+        (
+            "approvers: [a, b]",
+            "approvers: [a, b, c], quorum: 2",
+            "2 of a or b",
+        ),
+        ("approvers: [a, b]", "approvers: [a, c]", "a"),
+        ("approvers: [a, b]", "quorum: 2", "2 of a or b"),
+        ("quorum: 2", "approvers: [a, b]", "2 of a or b"),
+        (
+            "approvers: a",
+            "approvers: [a, b], quorum: 2",
+            "2 of a or b",
+        ),
+        // The new approvers could decide without a confirmed one.
+        ("approvers: a", "approvers: [a, b, c], quorum: 2", "a"),
+        (
+            "approvers: [a, b]",
+            "approvers: [c, d], quorum: 2",
+            "2 of a or b",
+        ),
+    ] {
+        let office = Office::new().applied(&file(before));
+        let mut edited = office.compile(&file(after));
+        edited.plan.bundle = restrictions::bundle(&edited.project, &office.workspace).unwrap();
+        let outcome = edited.outcome(&edited.evaluator(), "send");
+        assert_eq!(
+            outcome.approvers.unwrap(),
+            meanwhile,
+            "from {before} to {after}"
+        );
+    }
+}
+
+#[test]
 fn a_restore_can_keep_a_denial_with_its_exceptions() {
     let mut compiled = Office::new()
         .compile("[{ allow: office/read, when: { path: { under: /a } } }, { deny: office }]");

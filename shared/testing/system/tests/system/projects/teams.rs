@@ -73,20 +73,14 @@ async fn a_removed_approver_cannot_vote_while_the_edit_waits() {
     };
     shop.write(&format!("people: {{ ann: approver }}\n{rules}"));
     requested_edit(&world).await;
-    poll("bob loses access", async || {
-        world.type_in(&["--as", "bob", "approvals"]).code != 0
-    })
-    .await;
+    assert_ne!(world.type_in(&["--as", "bob", "approvals"]).code, 0);
     assert_ne!(approve("bob").code, 0);
     assert!(shop.calls().is_empty());
 
     shop.write(&format!(
         "people: {{ ann: approver, bob: approver }}\n{rules}"
     ));
-    poll("bob has access again", async || {
-        world.type_in(&["--as", "bob", "approvals"]).code == 0
-    })
-    .await;
+    world.process().line("the edit is applied").await;
     approve("bob").exits(0);
     poll("the call runs", async || shop.calls() == ["/order"]).await;
     world.replays_without_differences();

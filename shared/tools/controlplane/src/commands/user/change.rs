@@ -1,10 +1,9 @@
 //! `user change`, which replaces roles or grants through the API or in the principals file.
 
 use auth::principals::{Credential, assignable::AssignableGrant};
-use client::{api::Api, failure::Failure};
+use client::{api::Api, calls::wait_for_principals, failure::Failure};
 use contracts::{
     canonical::Digest,
-    hold::PROPAGATION_DELAY_MAX,
     ids::PrincipalId,
     operations::principal::{ChangeInput, ChangeOutput},
     principal::Permissions,
@@ -80,7 +79,7 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
         }
     };
     if global.context().is_ok() {
-        tokio::time::sleep(PROPAGATION_DELAY_MAX).await;
+        wait_for_principals().await;
     }
     let has_role = |role: Role| roles.contains(role.as_str());
     if has_role(Role::AgentHost) && has_role(Role::Approver) {
