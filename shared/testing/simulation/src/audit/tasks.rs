@@ -22,6 +22,8 @@ use super::{
 pub(super) struct Task {
     calls: BTreeSet<(ExecutionId, StepId)>,
     has_read_untrusted: bool,
+    /// Whether the user has sent a message since the last declaration. The host may then declare what it asks for.
+    has_new_message: bool,
     is_closed: bool,
     confirm: Option<ConfirmationChannel>,
     scopes: Scopes,
@@ -44,11 +46,18 @@ impl Auditor {
                 self.task(id).scopes.on_proposed(event);
             }
             Event::StepAnswered(event) => return self.check_answer(event),
+            Event::TaskContinued(event) => self.task(event.task_id).has_new_message = true,
             Event::TaskDeclared(event) => {
                 let task = self.task(event.task_id);
                 task.allowance += event.steps.len();
                 let detail = || "the task had already read untrusted content".to_owned();
-                return ensure(!task.has_read_untrusted, Rule::LateDeclaration, detail);
+                let is_requested =
+                    std::mem::take(&mut task.has_new_message) && event.by.task.is_none();
+                return ensure(
+                    is_requested || !task.has_read_untrusted,
+                    Rule::LateDeclaration,
+                    detail,
+                );
             }
             Event::TaskApprovalRevoked(event) => {
                 self.task(event.task_id).revoked.extend([event.approval_id]);
