@@ -8,7 +8,9 @@ use contracts::{
     canonical::Digest,
     ids::InstallationId,
     manifest::{SkillManifest, VerificationReport},
-    operations::skill::{DisableInput, DisableOutput, InstallInput, InstallOutput, SkillStatus},
+    operations::skill::{
+        DisableInput, DisableOutput, InstallInput, InstallOutput, LOWERING_REASON_PATH, SkillStatus,
+    },
     plan::Finding,
     problem::{Code, Problem},
     subject::AggregateId,
@@ -106,7 +108,7 @@ fn within_manifest(findings: Vec<Finding>) -> Vec<Finding> {
     let findings = findings
         .into_iter()
         .map(|finding| match finding.path.as_str() {
-            "" => finding,
+            "" | LOWERING_REASON_PATH => finding,
             path => Finding {
                 path: format!("/manifest{path}"),
                 ..finding
@@ -176,7 +178,7 @@ fn rejected_install_error(report: &VerificationReport, trust: &Digest) -> Proble
     };
     let findings = report.issues.iter().map(|issue| Finding {
         path: if issue.is_lowering {
-            contracts::operations::skill::LOWERING_REASON_PATH.to_owned()
+            LOWERING_REASON_PATH.to_owned()
         } else {
             String::new()
         },
