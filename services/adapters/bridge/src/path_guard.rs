@@ -8,7 +8,7 @@ use contracts::{
     step_error::StepError,
 };
 use paths::{
-    folders::{Folders, Places, absolute},
+    folders::{Folders, Places, absolute, affects_contents},
     links,
 };
 use serde_json::Value;
@@ -38,12 +38,11 @@ pub fn anchors(project: Option<&Path>) -> Places {
 }
 
 /// Fails if a path in the current call leads out of an allowed folder, or into a restricted one.
-pub(crate) fn check_call(anchors: &Places, inputs: &Value) -> Result<(), Failure> {
+pub(crate) fn check_call(anchors: &Places, tool: &str, inputs: &Value) -> Result<(), Failure> {
     match worker::path_bounds() {
         Ok(None) => Ok(()),
-        Ok(Some(bounds)) => {
-            check(&bounds, anchors, inputs).map_err(|it| Failure::of(StepError::PathRedirected, it))
-        }
+        Ok(Some(bounds)) => check(&bounds, anchors, tool, inputs)
+            .map_err(|it| Failure::of(StepError::PathRedirected, it)),
         Err(_) => Err(Failure::of(
             StepError::InvalidRequest,
             "the bridge cannot read the folders that rules name: upgrade it",
@@ -51,7 +50,7 @@ pub(crate) fn check_call(anchors: &Places, inputs: &Value) -> Result<(), Failure
     }
 }
 
-fn check(bounds: &PathBounds, anchors: &Places, inputs: &Value) -> Result<(), String> {
+fn check(bounds: &PathBounds, anchors: &Places, tool: &str, inputs: &Value) -> Result<(), String> {
     let mut anchors = anchors.clone();
     // A bridge file of its own belongs to no project directory.
     if let Some((anchor, recorded)) = bounds.places.get_key_value(paths::PROJECT) {
@@ -63,6 +62,7 @@ fn check(bounds: &PathBounds, anchors: &Places, inputs: &Value) -> Result<(), St
         let folders = || input.allowed.union(&input.restricted);
         let comparison = Comparison {
             input,
+            includes_contents: affects_contents(tool),
             assumed: Folders::new(folders(), bounds.places.clone()),
             actual: Folders::new(
                 folders(),
@@ -86,6 +86,7 @@ fn check(bounds: &PathBounds, anchors: &Places, inputs: &Value) -> Result<(), St
 /// The folders of one input, as policy sees them and as they are.
 struct Comparison<'a> {
     input: &'a BoundedInput,
+    includes_contents: bool,
     assumed: Folders,
     actual: Folders,
 }
@@ -97,8 +98,14 @@ impl Comparison<'_> {
         let assumed = self.assumed.locate(&path);
         for target in self.targets(written, &path) {
             let actual = self.actual.locate(&target);
-            let mut entered = actual.may_be_under.difference(&assumed.may_be_under);
-            if let Some(folder) = entered.find(|it| self.input.restricted.contains(**it)) {
+            let mut entered = &actual.may_be_under - &assumed.may_be_under;
+            if self.includes_contents {
+                entered.extend(&actual.may_contain - &assumed.may_contain);
+            }
+            if let Some(folder) = entered
+                .iter()
+                .find(|it| self.input.restricted.contains(**it))
+            {
                 return Some(format!("into `{folder}`"));
             }
             let mut left = assumed.under.difference(&actual.under);
@@ -188,6 +195,7 @@ mod tests {
             ("drafts/out/a", Some("out of `./drafts`")),
             ("drafts/out/../a", Some("out of `./drafts`")),
             ("drafts/dangling", Some("out of `./drafts`")),
+            ("other/free", Some("into `./payroll`")),
             ("other/in/a", Some("into `./payroll`")),
             ("volume/payroll/a", Some("into `./payroll`")),
             ("other/agent/settings.json", Some("into `**/.claude`")),
@@ -195,6 +203,7 @@ mod tests {
             let error = check(
                 &bounds,
                 &anchors,
+                "move_file",
                 &json!({ "files": [{ "path": "drafts/a" }, { "path": path }] }),
             )
             .err();

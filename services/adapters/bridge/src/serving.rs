@@ -317,7 +317,7 @@ async fn handle_call(
         Err(failure) => return Reply::Error(failure).into(),
     };
     if let Some(anchors) = &skill.anchors
-        && let Err(failure) = path_guard::check_call(anchors, &call.inputs)
+        && let Err(failure) = path_guard::check_call(anchors, call.action.as_str(), &call.inputs)
     {
         return Reply::Error(failure).into();
     }

@@ -8,7 +8,6 @@ use serde_json::{Map, Value};
 
 use crate::{
     canonical::{Digest, NotCanonical, Version},
-    ids::ScheduleId,
     limit::{InputType, Limit},
     plan::{Finding, RiskTier},
     task::TaskSettings,
@@ -88,8 +87,9 @@ pub struct PendingEdit {
     pub visible: BTreeMap<String, VisibleInput>,
     pub limits: BTreeMap<String, Limit>,
     pub trial: BTreeSet<String>,
-    /// The schedules that were disabled because the edit removes them. They run again if it is reverted.
-    pub stopped_schedules: BTreeSet<ScheduleId>,
+    /// The digest of the project file that contains the edit.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub source: Option<Digest>,
 }
 
 /// The settings that an administrator distributes to the hooks of coding agents.
@@ -213,9 +213,9 @@ impl Bundle {
         })
     }
 
-    /// See [`PendingEdit::stopped_schedules`].
-    pub fn stopped_schedules(&self) -> impl Iterator<Item = &ScheduleId> {
-        self.pending.iter().flat_map(|it| &it.stopped_schedules)
+    /// See [`PendingEdit::source`].
+    pub fn pending_source(&self) -> Option<Digest> {
+        self.pending.as_ref()?.source
     }
 
     /// Returns the visible inputs, including those that only the pending edit has.

@@ -293,6 +293,10 @@ pub struct PlanFlow {
 /// The policy verdict for one step.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
+#[expect(
+    clippy::struct_excessive_bools,
+    reason = "independent fields of a stored event"
+)]
 pub struct StepVerdict {
     pub verdict: Verdict,
     pub tier: RiskTier,
@@ -312,6 +316,10 @@ pub struct StepVerdict {
     /// untrusted origin.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub excludes_batch: bool,
+    /// Whether only an unconfirmed edit requires the approval. Its approvers cannot exempt the call from a limit on automatic
+    /// calls.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub counts_as_automatic: bool,
     /// The IDs of the policies that lowered the declared risk of this call before it was evaluated.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub lowered_by: Vec<String>,

@@ -43,6 +43,14 @@ pub fn on_any_host(folder: &str) -> Option<String> {
     Some(format!("{name}{rest}"))
 }
 
+/// Returns whether a tool's name shows that it affects everything in a directory that it is given.
+pub fn affects_contents(tool: &str) -> bool {
+    let name = tool.to_ascii_lowercase();
+    ["move", "rename", "delete", "copy"]
+        .iter()
+        .any(|it| name.contains(it))
+}
+
 /// Returns a normalized path and its absolute forms.
 pub fn spellings(path: &str, places: &Places) -> BTreeSet<String> {
     let mut all = BTreeSet::from([path.to_owned()]);

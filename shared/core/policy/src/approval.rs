@@ -113,50 +113,41 @@ pub(crate) fn strictest<'a>(
     Ok(rule)
 }
 
-/// Returns the rule that applies while an edit waits. Votes that satisfy it always satisfy `confirmed`. They satisfy `edited`
-/// too, unless that would take a vote from each of two groups, which one rule cannot require.
+/// Returns a rule whose votes satisfy both versions while an edit waits. Returns `None` if that would take votes from each of
+/// two groups, which one rule cannot require.
 pub(crate) fn during_edit(
     confirmed: &ApprovalRule,
     edited: &ApprovalRule,
     requester: &Actor,
-) -> ApprovalRule {
+) -> Option<ApprovalRule> {
     if edited.implies(confirmed) {
-        return edited.clone();
+        return Some(edited.clone());
     }
     if confirmed.implies(edited) {
-        return confirmed.clone();
+        return Some(confirmed.clone());
     }
     let anyone = Eligible::Grant(APPROVE_GRANT.to_owned());
-    let common = if edited.eligible.contains(&anyone) {
-        confirmed.eligible.clone()
-    } else if confirmed.eligible.contains(&anyone) {
-        edited.eligible.clone()
-    } else {
-        &confirmed.eligible & &edited.eligible
+    let common = &confirmed.eligible & &edited.eligible;
+    let can_reach = |quorum, eligible: &BTreeSet<Eligible>| {
+        can_reach_quorum(quorum, &without_requester(eligible, requester))
     };
-    let can_reach =
-        |quorum, eligible| can_reach_quorum(quorum, &without_requester(eligible, requester));
-    let highest = confirmed.quorum.max(edited.quorum);
-    let added = &edited.eligible - &common;
-    // With this many votes of their own, the added approvers would need too few of the confirmed ones.
-    let excess = highest - confirmed.quorum + 1;
-    let (quorum, eligible) = if can_reach(highest, &common) {
-        (highest, &common)
-    } else if can_reach(highest, &edited.eligible) && !can_reach(excess, &added) {
-        (highest, &edited.eligible)
-    } else {
-        let reachable =
-            (confirmed.quorum..=highest).rfind(|it| can_reach(*it, &confirmed.eligible));
-        (reachable.unwrap_or(confirmed.quorum), &confirmed.eligible)
+    let quorum = confirmed.quorum.max(edited.quorum);
+    // A list is safe if its quorum always includes enough approvers of each version.
+    let satisfies = |eligible: &BTreeSet<Eligible>, rule: &ApprovalRule| {
+        rule.eligible.contains(&anyone)
+            || !can_reach(quorum - rule.quorum + 1, &(eligible - &rule.eligible))
     };
-    ApprovalRule {
+    let eligible = [&common, &edited.eligible, &confirmed.eligible]
+        .into_iter()
+        .find(|it| can_reach(quorum, it) && satisfies(it, confirmed) && satisfies(it, edited))?;
+    Some(ApprovalRule {
         quorum,
         eligible: eligible.clone(),
         expires_after_ms: confirmed.expires_after_ms.min(edited.expires_after_ms),
         plan_hash_required: confirmed.plan_hash_required || edited.plan_hash_required,
         deputies: intersect_voters(&confirmed.deputies, &edited.deputies),
         edit_and_approve: confirmed.edit_and_approve && edited.edit_and_approve,
-    }
+    })
 }
 
 fn without_requester(eligible: &BTreeSet<Eligible>, requester: &Actor) -> BTreeSet<Eligible> {

@@ -26,9 +26,9 @@ use contracts::{
     facts::{Facts, StepFacts},
     ids::{ActionName, SkillKey},
     plan::Plan,
-    visible::{InputReading, NormalizedValue, ValueType, VisibleInput},
+    visible::{InputReading, NormalizedValue, OtherTarget, ValueType, VisibleInput},
 };
-use paths::folders::Folders;
+use paths::folders::{Folders, affects_contents};
 use serde_json::Value;
 
 use crate::{facts::pending_inputs, flow, resource::resource_id};
@@ -156,12 +156,45 @@ impl Overlay {
         let readings = self.visible.iter().filter_map(|(name, input)| {
             let pointers = entries_for(&input.from, &step.uses.key, &step.action);
             let others = entries_for(&input.others, &step.uses.key, &step.action);
-            Some((
-                name.clone(),
-                extract::read_with_others(input, (&pointers, &others), inputs, pending)?,
-            ))
+            let mut reading =
+                extract::read_with_others(input, (&pointers, &others), inputs, pending)?;
+            if input.has_folders() && affects_contents(step.action.as_str()) {
+                self.add_contents(
+                    &mut reading,
+                    entries_for(&input.restricted, &step.uses.key, &step.action),
+                );
+            }
+            Some((name.clone(), reading))
         });
         extract::limit_combinations(readings.collect(), self.is_aligned)
+    }
+
+    /// Adds the `restricted` folders inside the call's paths to its targets. Moving `hr` also moves `hr/payroll`.
+    fn add_contents(&self, reading: &mut InputReading, restricted: BTreeSet<&String>) {
+        // `self.folders` lacks those of a pending edit.
+        let folders = Folders::new(restricted, self.folders.places().clone());
+        let own = reading.values.iter().map(|it| (&it.at, Some(&it.value)));
+        let others = reading.others.iter().map(|it| (&it.at, it.value.as_ref()));
+        let mut contained = BTreeMap::new();
+        for (at, value) in own.chain(others) {
+            if let Some(NormalizedValue::Path(path)) = value {
+                let found = folders.locate(path);
+                for folder in found.may_contain.difference(&found.may_be) {
+                    contained
+                        .entry(*folder)
+                        .or_insert_with(|| format!("{at}/*"));
+                }
+            }
+        }
+        let mut targets: Vec<_> = contained
+            .into_iter()
+            .map(|(folder, at)| OtherTarget {
+                at,
+                value: Some(NormalizedValue::Path(folder.clone())),
+            })
+            .collect();
+        targets.sort_by(|one, other| one.at.cmp(&other.at));
+        reading.others.extend(targets);
     }
 
     /// Returns the value of a visible input, if the step has exactly one and nothing unreadable.

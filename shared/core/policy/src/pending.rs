@@ -6,12 +6,15 @@ use contracts::{
     bundle::{Bundle, BundleFinding},
     facts::{Actor, StepVerdict},
     limit::Limit,
+    plan::Verdict,
 };
 
 use crate::{approval, bundle_error::BundleError, engine::Engine, survey::is_looser};
 
 /// Marks the IDs of the edit's policies in a verdict.
 pub(crate) const SUFFIX: &str = ".pending";
+
+const APPROVERS_DIFFER: &str = "an edit of the project file replaces the approvers of this call: try again once it is confirmed or reverted";
 
 /// Returns whether two budgets can share their total. The IDs of their policies may differ.
 pub fn is_same_budget(one: &Limit, other: &Limit) -> bool {
@@ -79,6 +82,17 @@ impl Engine {
         }
         let rules = confirmed.approval.as_ref().zip(edited.approval.as_ref());
         let combined = rules.map(|(old, new)| approval::during_edit(old, new, requester));
+        if combined.as_ref().is_some_and(Option::is_none) {
+            return StepVerdict {
+                verdict: Verdict::Blocked,
+                reasons: vec![APPROVERS_DIFFER.to_owned()],
+                causes: Vec::new(),
+                approval: None,
+                confirmable: None,
+                ..confirmed
+            };
+        }
+        let was_automatic = confirmed.verdict == Verdict::Autonomous;
         let is_stricter = (is_looser(&confirmed, &edited) && !is_looser(&edited, &confirmed))
             || (combined.is_some() && edited.tier > confirmed.tier)
             || (edited.verdict == confirmed.verdict
@@ -90,11 +104,12 @@ impl Engine {
             (confirmed, edited)
         };
         if verdict.verdict == other.verdict {
-            verdict.approval = combined;
+            verdict.approval = combined.flatten();
             verdict.confirmable = other.confirmable.and(verdict.confirmable);
             verdict.excludes_standing |= other.excludes_standing;
         }
         // The call counts toward the limits of both.
+        verdict.counts_as_automatic = was_automatic && verdict.verdict == Verdict::Assist;
         let counted = other
             .policy_ids
             .into_iter()

@@ -189,7 +189,7 @@ pub fn describe_unreadable_amount(unread: &[Unread], dependent_policy: Option<&s
     let fix = if is_uncounted {
         "omit that field, or correct the action's `amount` in its manifest"
     } else {
-        "specify a whole number of minor units and a currency such as `EUR`"
+        "specify a number in the tool's unit, with no fraction of a cent, and a currency such as `EUR`"
     };
     match dependent_policy {
         Some(policy) => format!(

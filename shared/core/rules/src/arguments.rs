@@ -86,6 +86,16 @@ impl<'a> Argument<'a> {
         meaning::may_name_path(&self.pointer) && self.types().iter().eq(&["string"])
     }
 
+    pub(crate) fn is_sql(&self) -> bool {
+        let description = self
+            .schemas
+            .iter()
+            .find_map(|it| it.get("description")?.as_str());
+        meaning::is_sql(&self.pointer, description.unwrap_or_default())
+            && self.may_be(ValueType::Sql)
+            && self.listed_values().is_none()
+    }
+
     pub(crate) fn is_url(&self) -> bool {
         let has_format = |it: &&Value| {
             it.get("format")

@@ -2,7 +2,7 @@
 //!
 //! A rule becomes one policy for each tool or pattern that it names. The engine [evaluates those in order](policy::ordered).
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use contracts::{
     bundle::Bundle,
@@ -66,6 +66,8 @@ pub struct Compiler<'a> {
     /// The names of the totals to keep, by the index of their rule.
     pub(crate) totals: BTreeMap<usize, String>,
     pub(crate) exposures: Vec<Exposure<'a>>,
+    /// The tools that the rules so far allow without any condition.
+    pub(crate) always_allowed: BTreeSet<String>,
 }
 
 impl<'a> Compiler<'a> {
@@ -78,6 +80,7 @@ impl<'a> Compiler<'a> {
             compiled: Compiled::default(),
             totals: BTreeMap::new(),
             exposures: Vec::new(),
+            always_allowed: BTreeSet::new(),
         }
     }
 
@@ -92,6 +95,7 @@ impl<'a> Compiler<'a> {
                 .map_err(|it| problems.push(it));
             for clause in clauses.unwrap_or_default() {
                 self.add_clause(&clause);
+                self.warn_of_gaps(&clause);
                 count += 1;
                 if clause.tests.is_empty() {
                     unconditional.push(clause);

@@ -339,6 +339,17 @@ impl ArgumentTest {
 
 /// Explains a condition that compares text, although it appears to do more.
 pub(crate) fn pitfall(condition: &Condition, argument: &Argument<'_>) -> Option<String> {
+    let is_keyword =
+        |it: &InputValue| matches!(it, InputValue::String(text) if !text.contains(' '));
+    let compares_keywords = match condition {
+        Condition::Values(values) => {
+            values.iter().any(is_keyword) && short_sql(values, argument).is_none()
+        }
+        Condition::Tests(tests) => tests.starts_with.is_some(),
+    };
+    if compares_keywords && argument.is_sql() {
+        return Some("this compares text, which does not show what a statement does: write `{ sql: read }` or `{ sql: write }`".to_owned());
+    }
     match condition {
         Condition::Values(values) => {
             let text = values.iter().find_map(|it| Some(json!(it).as_str().filter(|it| it.contains('*') && it.len() > 1)?.to_owned()))?;
@@ -355,11 +366,12 @@ pub(crate) fn pitfall(condition: &Condition, argument: &Argument<'_>) -> Option<
     }
 }
 
-/// Reads `sql: read` as `sql: { sql: read }`. No statement consists of that word.
+/// Reads `sql: read` and `sql: reads` as `sql: { sql: read }`. No statement consists of that word.
 fn short_sql(values: &Several<InputValue>, argument: &Argument<'_>) -> Option<SqlAccess> {
-    let is_statement = argument.pointer.ends_with("/sql") && argument.listed_values().is_none();
     match values.iter().collect::<Vec<_>>().as_slice() {
-        [only] if is_statement => serde_json::from_value(json!(only)).ok(),
+        [InputValue::String(word)] if argument.is_sql() => {
+            serde_json::from_value(json!(word.to_lowercase().trim_end_matches('s'))).ok()
+        }
         _ => None,
     }
 }

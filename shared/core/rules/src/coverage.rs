@@ -77,20 +77,27 @@ impl Compiler<'_> {
         (clause, test): (&Clause<'_>, &ArgumentTest),
         skipped: &mut Vec<&Action>,
     ) {
-        let Some((kind, input)) = kind.zip(self.inputs.0.get_mut(input)) else {
+        if kind.is_none() && test.kind != ValueType::Sql {
+            return;
+        }
+        let Some(input) = self.inputs.0.get_mut(input) else {
             return;
         };
         skipped.retain(|it| is_selected(clause.rule, it));
-        for action in skipped.extract_if(.., |it| !it.targets_of(kind).is_empty()) {
+        for action in skipped.extract_if(.., |it| !it.counterparts(kind, test.kind).is_empty()) {
             let tool = action.tool.name();
-            extend(&mut input.others, &tool, action.targets_of(kind));
+            extend(
+                &mut input.others,
+                &tool,
+                action.counterparts(kind, test.kind),
+            );
             extend(&mut input.restricted, &tool, test.folders.clone());
         }
         // A tool without any argument cannot name the target.
         skipped.retain(|it| !field_names(&it.listed.input).is_empty());
     }
 
-    /// Applies a restriction on a path, an address or an account to a scope in which no tool has the argument. Returns
+    /// Applies a restriction on a path, an address, an account or SQL to a scope in which no tool has the argument. Returns
     /// whether any has a target of that kind.
     pub(crate) fn cover_scope(&mut self, clause: &mut Clause<'_>, reach: &Reach<'_>) -> bool {
         let actions: Vec<_> = clause.scope.actions(self.context.skills).collect();
@@ -120,24 +127,23 @@ impl Compiler<'_> {
             }
             // Unless the rule names it, a remote server is assumed to have other files.
             ValueType::Path if is_named => None,
-            ValueType::Email | ValueType::Account => None,
+            ValueType::Email | ValueType::Account | ValueType::Sql => None,
             ValueType::Path
             | ValueType::String
             | ValueType::Integer
             | ValueType::Number
             | ValueType::Boolean
             | ValueType::Url
-            | ValueType::Sql
             | ValueType::Command => return false,
         };
         let pointer = &restriction.argument.pointer;
         let kind = restriction.action.target_kind(pointer, test.kind);
         let mut covered: Vec<_> = actions.iter().map(|it| it.1).collect();
         covered.retain(|it| is_selected(clause.rule, it));
-        let targets = covered
+        let targets: Vec<_> = covered
             .iter()
-            .filter_map(|it| kind.map(|kind| it.targets_of(kind)));
-        let targets: Vec<_> = targets.flatten().collect();
+            .flat_map(|it| it.counterparts(kind, test.kind))
+            .collect();
         if targets.is_empty() {
             return false;
         }

@@ -6,7 +6,7 @@
 //!   [`paths`]: the paths in those; [`inputs`]: how policies read them
 //! * [`quantity`]: amounts and limits; `limits`: their totals
 //! * `clauses`: one rule, applied to one scope; `matching`: the arguments that it tests there;
-//!   `coverage`: the tools that have them under another name
+//!   `coverage`: the tools that have them under another name; `gaps`: those that a denial misses
 //! * `policies`: their Cedar policies; [`cedar`]: the text of a policy
 //! * [`report`]: what a bundle decides for each tool, and the rules that cannot work
 //! * [`settings`]: the entries of a bundle; [`ownership`]: which of them a project file or the console manages
@@ -19,6 +19,7 @@ mod clauses;
 pub mod compile;
 mod conditions;
 mod coverage;
+mod gaps;
 pub mod inputs;
 mod limits;
 mod matching;

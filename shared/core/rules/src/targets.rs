@@ -11,7 +11,10 @@ use skills::{
     words::{has_any, words},
 };
 
-use crate::scope::Action;
+use crate::{
+    arguments::{Argument, field_names},
+    scope::Action,
+};
 
 impl Action {
     /// Returns the pointers of the arguments that are known to contain paths.
@@ -20,8 +23,29 @@ impl Action {
         meanings.filter(|it| it.1 == Meaning::Path).map(|it| it.0)
     }
 
+    /// Returns the pointers of the arguments that are known to contain SQL.
+    pub(crate) fn sql_arguments(&self) -> BTreeSet<String> {
+        let schema = &self.listed.input;
+        let all = field_names(schema)
+            .into_iter()
+            .filter_map(|it| Argument::find(schema, it));
+        all.filter(Argument::is_sql).map(|it| it.pointer).collect()
+    }
+
+    /// Returns the arguments that correspond to one of another tool, which a condition reads as `kind`.
+    pub(crate) fn counterparts(
+        &self,
+        meaning: Option<Meaning>,
+        kind: ValueType,
+    ) -> BTreeSet<String> {
+        if kind == ValueType::Sql {
+            return self.sql_arguments();
+        }
+        meaning.map(|it| self.targets_of(it)).unwrap_or_default()
+    }
+
     /// Returns the targets of a kind that another tool of this server has. Beside paths, both ends of a move are paths too.
-    pub(crate) fn targets_of(&self, kind: Meaning) -> BTreeSet<String> {
+    fn targets_of(&self, kind: Meaning) -> BTreeSet<String> {
         let meanings = self.meanings();
         let having = |wanted| {
             meanings

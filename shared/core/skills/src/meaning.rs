@@ -257,6 +257,13 @@ pub fn may_name_path(name: &str) -> bool {
     )
 }
 
+/// Returns whether an argument's name and description show that it is an SQL statement.
+pub fn is_sql(name: &str, description: &str) -> bool {
+    let last = words(name).pop();
+    has_any(last.as_slice(), "sql")
+        || (has_any(last.as_slice(), "query statement") && description.contains("SQL"))
+}
+
 /// Returns whether a name states the format of a whole URL, unlike `host`.
 pub fn names_url(name: &str) -> bool {
     ends_with_any(name, "url urls uri href link endpoint")

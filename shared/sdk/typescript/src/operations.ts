@@ -3069,8 +3069,8 @@ export interface VisibleInput {
 export interface PendingEdit {
   limits?: Record<string, Limit>;
   policies?: Record<string, string>;
-  /** The schedules that were disabled because the edit removes them. They run again if it is reverted. */
-  stoppedSchedules?: string[];
+  /** The digest of the project file that contains the edit. */
+  source?: string;
   trial?: string[];
   visible?: Record<string, VisibleInput>;
 }
@@ -3562,6 +3562,11 @@ export interface StepVerdict {
   confirmable?: ConfirmationChannel;
   /** Present if the end user's confirmation replaces the approval that policy requires. */
   confirmation?: ConfirmationMethod;
+  /**
+   * Whether only an unconfirmed edit requires the approval. Its approvers cannot exempt the call from a limit on
+   * automatic calls.
+   */
+  countsAsAutomatic?: boolean;
   /** The IDs of the policies that deny the step even with approval. Like `reasons`, they only explain the verdict. */
   deniedBy?: string[];
   /**

@@ -201,14 +201,8 @@ pub async fn start_on(
         )),
         None => None,
     };
-    let plane = Box::pin(start_services(
-        setup,
-        broker,
-        inboxes,
-        &erasure_runs.link,
-        children,
-    ))
-    .await?;
+    Box::pin(install_log(&setup, &broker, inboxes)).await?;
+    let plane = Box::pin(start_services(setup, broker, &erasure_runs.link, children)).await?;
     if let Some((file, identity)) = drafter {
         drafter::start(&file, identity, &plane.context, directory, children).await?;
     }
@@ -251,12 +245,11 @@ async fn install_log(
 async fn start_services(
     setup: LocalSetup<'_>,
     broker: Broker,
-    inboxes: BTreeSet<WorkspaceId>,
     erasure: &ProjectorLink,
     children: &mut Children,
 ) -> Result<LocalControlPlane, Failure> {
-    install_log(&setup, &broker, inboxes).await?;
     let storage = storage::start(&setup, &broker, children).await?;
+    project::schedules::suspend_outdated(&setup, &broker).await?;
     let has_principal_users = broker.has_principal_users(&setup.principals);
     let LocalSetup {
         directory,

@@ -4,7 +4,7 @@
 //! A backup contains the log, the catalog of skills and policies, the archive, large payloads, timers, queued
 //! intents and the access log. It does not contain passwords, tokens, keys, the list of principals, or service settings.
 
-mod append;
+pub(crate) mod append;
 mod archive;
 mod connections;
 mod epoch;

@@ -2,7 +2,7 @@
 //!
 //! * [`install`]: creates the JetStream streams; [`storage`]: the options of the archive and the continuous backup
 //! * [`broker`], [`users`]: connection settings, and the broker's users and passwords
-//! * [`principals_file`]: edits the principals file
+//! * [`principals_file`]: edits the principals file; [`schedules`]: disables one while the services are stopped
 //! * [`cluster`]: sets up production hosts
 //! * [`log`]: opens the event log for reading
 //! * [`backup`]: backup and restore; [`erasure`]: selects and erases executions and tasks
@@ -20,5 +20,6 @@ pub mod keys;
 pub mod log;
 pub mod manifest;
 pub mod principals_file;
+pub mod schedules;
 pub mod storage;
 pub mod users;

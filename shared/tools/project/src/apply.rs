@@ -23,7 +23,9 @@ use rules::people::roles_of;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use crate::{FILE_NAME, loaded::Project, plan::Plan, workspace::Workspace};
+use crate::{
+    FILE_NAME, loaded::Project, plan::Plan, restrictions::SUSPENSION_REASON, workspace::Workspace,
+};
 
 /// What applying needs from its caller.
 pub trait Host {
@@ -370,8 +372,11 @@ impl<H: Host> Applier<'_, H> {
         for input in &plan.schedules {
             let id = &input.schedule_id;
             let mut existing = self.workspace.schedules.iter().flatten();
-            let is_disabled = existing.any(|it| it.schedule_id == *id && it.disabled_at.is_some())
-                && self.workspace.bundle.stopped_schedules().all(|it| it != id);
+            let is_disabled = existing.any(|it| {
+                it.schedule_id == *id
+                    && it.disabled_at.is_some()
+                    && it.disabled_because.as_deref() != Some(SUSPENSION_REASON)
+            });
             if is_disabled && plan.earlier.schedules.get(id) == plan.record.schedules.get(id) {
                 self.host.warn(&format!(
                     "the schedule `{id}` stays disabled until its entry changes"

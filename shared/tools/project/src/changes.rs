@@ -27,7 +27,7 @@ use crate::{
     people::SUSPENDED_GRANT,
     plan::{Plan, declared_record},
     record::Record,
-    workspace::Workspace,
+    workspace::{Location, Workspace},
 };
 
 /// The number of changed actions that one line names.
@@ -287,18 +287,41 @@ fn rule_changes(old: &[Rule], new: &[Rule]) -> Vec<String> {
     lines
 }
 
-/// Returns whether a rule's limit is replaced by one with a new total, for some of the same tools.
-fn restarts_a_total(old: &Bundle, new: &Bundle) -> bool {
-    let added = || {
-        new.limits
-            .iter()
-            .filter(|it| !old.limits.contains_key(it.0))
-    };
+/// Describes the limits and budgets that will not include the calls so far.
+fn total_changes(old: &Bundle, new: &Bundle) -> Vec<Change> {
+    let mut changes = Vec::new();
+    let added: Vec<_> = new
+        .limits
+        .iter()
+        .filter(|it| !old.limits.contains_key(it.0))
+        .collect();
     let mut removed = old
         .limits
         .iter()
         .filter(|it| !new.limits.contains_key(it.0));
-    removed.any(|(_, earlier)| added().any(|(_, it)| !it.of.is_disjoint(&earlier.of)))
+    if old.project.is_some() && !added.is_empty() {
+        changes.push(Change {
+            text: "! a new limit or budget starts at zero, and does not count the earlier calls"
+                .to_owned(),
+            needs_confirmation: removed
+                .any(|(_, earlier)| added.iter().any(|it| !it.1.of.is_disjoint(&earlier.of))),
+        });
+    }
+    if old.time_zone != new.time_zone && !old.limits.is_empty() {
+        let text =
+            "! in another time zone, the current totals of limits and budgets can start at zero";
+        changes.push(Change::confirmed(text.to_owned()));
+    }
+    for (name, limit) in &old.limits {
+        if new.limits.get(name).is_some_and(|it| {
+            (it.per, &it.by) != (limit.per, &limit.by) || !it.of.is_superset(&limit.of)
+        }) {
+            changes.push(Change::confirmed(format!(
+                "! {name} counts other calls than before"
+            )));
+        }
+    }
+    changes
 }
 
 fn roster_changes(project: &Project, plan: &Plan, workspace: &Workspace) -> Vec<Change> {
@@ -385,10 +408,17 @@ pub(crate) fn all(
     changes.extend(pinned_changes(project, subject, plan, workspace));
     changes.extend(roster_changes(project, plan, workspace));
     let old = &workspace.bundle;
-    if old.pending.is_some() && changes.is_empty() {
-        changes.push(Change::listed(
-            "- the restrictions of an edit that was never completed".to_owned(),
-        ));
+    let is_own_edit = old.pending_source() == Some(project.source.digest());
+    if (!is_own_edit || changes.is_empty())
+        && let Some(edited) = old.edited()
+    {
+        let mut lines =
+            vec!["- the restrictions of an earlier edit that was never completed".to_owned()];
+        // That edit may be someone else's.
+        if workspace.location == Location::Remote {
+            lines.extend(looser_calls(project, subject, workspace, &edited));
+        }
+        changes.extend(lines.into_iter().map(Change::listed));
     }
     if settings(old) == settings(&plan.bundle) {
         return changes;
@@ -403,26 +433,11 @@ pub(crate) fn all(
             "! trial mode starts for {scope}: calls below high risk run without approval"
         )));
     }
-    if restarts_a_total(old, &plan.bundle) {
-        changes.push(Change::confirmed(
-            "! a limit that replaces another starts at zero, and does not count the earlier calls"
-                .to_owned(),
-        ));
-    }
-    for (name, limit) in &old.limits {
-        let new = plan.bundle.limits.get(name);
-        if new.is_some_and(|it| {
-            (it.per, &it.by) != (limit.per, &limit.by) || !it.of.is_superset(&limit.of)
-        }) {
-            changes.push(Change::confirmed(format!(
-                "! {name} counts other calls than before"
-            )));
-        }
-    }
+    changes.extend(total_changes(old, &plan.bundle));
     // The same rules need no confirmation after an upgrade, although they compile differently.
     if !(plan.earlier.is_outdated() && plan.earlier.has_rules_of(&project.file)) {
         changes.extend(
-            looser_calls(project, subject, workspace)
+            looser_calls(project, subject, workspace, old)
                 .into_iter()
                 .map(Change::confirmed),
         );
@@ -509,8 +524,13 @@ fn pinned_changes(
 }
 
 /// Describes the calls to installed tools that become automatic, possible, or approvable by more people.
-fn looser_calls(project: &Project, subject: &Subject<'_>, workspace: &Workspace) -> Vec<String> {
-    let Ok(old) = Engine::load(&crate::places::assumed(project, &workspace.bundle)) else {
+fn looser_calls(
+    project: &Project,
+    subject: &Subject<'_>,
+    workspace: &Workspace,
+    old: &Bundle,
+) -> Vec<String> {
+    let Ok(old) = Engine::load(&crate::places::assumed(project, old)) else {
         return vec!["! the active policy is invalid, so it cannot be compared".to_owned()];
     };
     let old = Survey::new(&old, is_protection);

@@ -10,6 +10,7 @@ use crate::{
     bundle_directory,
     file::ProjectFile,
     lock::Lock,
+    record::Record,
     source::{Problem, Source},
     tools::{Entry, discovery},
 };
@@ -25,6 +26,8 @@ pub struct Project {
     pub cedar: Bundle,
     /// The conditions without a value. An `allow` that has one matches nothing.
     pub empty_values: Vec<Problem>,
+    /// The version that this copy was edited from, if another one is active. The edit does not remove what that one added.
+    pub base: Option<Record>,
 }
 
 impl Project {
@@ -50,6 +53,7 @@ impl Project {
             file,
             root,
             empty_values,
+            base: None,
         };
         let entries = project.entries().filter_map(|it| it.validate().err());
         let is_unfinished = |problem: &Problem| {

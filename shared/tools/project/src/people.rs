@@ -96,10 +96,12 @@ impl People {
         };
         let mut people = Self::default();
         let mut problems = Vec::new();
-        let mentions = mentions::of(file, |id| {
+        let has_own_roles = |id: &PrincipalId| {
             file.people.contains_key(id)
                 || (workspace.active(id.as_str()).is_some() && !earlier.principals.contains(id))
-        });
+        };
+        let mentions = mentions::of(file, has_own_roles);
+        people.warnings = mentions::doubtful_teams(file, has_own_roles);
         for (id, mention) in &mentions {
             match current.conflict(id, mention) {
                 Some(message) => problems.push(Problem::new(&mention.at, message)),

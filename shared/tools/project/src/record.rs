@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use contracts::{
     bundle::Bundle,
     canonical::Digest,
+    facts::facts_digest,
     ids::{ChannelName, DestinationName, PrincipalId, ScheduleId, SkillKey, SkillVersion},
 };
 use serde::{Deserialize, Serialize};
@@ -71,6 +72,13 @@ impl Record {
         old.rules.len() == file.rules.len()
             && old.rules.iter().zip(&file.rules).all(is_same)
             && (&old.budgets, &old.trial, &old.teams) == (&file.budgets, &file.trial, &file.teams)
+    }
+
+    /// Returns the schedules that the file removes or changes.
+    pub fn outdated_schedules(&self, file: &ProjectFile) -> impl Iterator<Item = &ScheduleId> {
+        let all = self.schedules.iter();
+        all.filter(|(id, digest)| file.schedules.get(*id).map(facts_digest) != Some(**digest))
+            .map(|it| it.0)
     }
 
     pub fn to_fields(&self) -> Option<Map<String, Value>> {

@@ -47,6 +47,9 @@ use crate::{
 /// What commands report while an edit is pending.
 pub const IN_EFFECT: &str = "its restrictions already apply: each call gets the stricter verdict of the old and the new rules, and removed tools, schedules and roles are suspended";
 
+/// Marks a schedule that runs again if the edit is reverted. It is stored in the log, so it must not change.
+pub const SUSPENSION_REASON: &str = "suspended by an edit of the project file";
+
 const REMOVED_TOOLS_FILE: &str = "controlplane-removed.cedar";
 
 /// Makes the file's restrictions take effect. Returns whether it has any, and updates `position` if the policy changes.
@@ -80,16 +83,25 @@ pub async fn apply(
         });
         *position = demoted?.or(position.take());
     }
-    for id in removed_schedules(project, workspace) {
-        let reason = format!("an edit removes it from {}", project.file_name());
-        let input = json!({ "scheduleId": id, "reason": reason });
+    let running = workspace
+        .schedules
+        .iter()
+        .flatten()
+        .filter(|it| it.disabled_at.is_none());
+    let outdated = outdated_schedules(project, &Record::of(&workspace.bundle));
+    for schedule in running.filter(|it| outdated.contains(&it.schedule_id)) {
+        let input = json!({ "scheduleId": schedule.schedule_id, "reason": SUSPENSION_REASON });
         let output: DisableOutput = api.call(OperationName::ScheduleDisable, &input).await?;
         *position = output.position.or(position.take());
     }
     if has_demotions {
         calls::wait_for_principals().await;
     }
-    Ok(is_restricted || has_demotions)
+    if is_restricted {
+        // The next command must see the result.
+        calls::policy(api, None, position.clone()).await?;
+    }
+    Ok(is_restricted)
 }
 
 /// Returns the active bundle with the file's restrictions, or `None` if its new rules have an error.
@@ -101,10 +113,16 @@ pub fn bundle(project: &Project, workspace: &Workspace) -> Option<Bundle> {
     let earlier = Record::of(&bundle);
     let is_unused = workspace.version == NO_POLICY && bundle.project.is_none();
     let denials = removed_tool_denials(project, &earlier);
-    let stopped = removed_schedules(project, workspace).chain(workspace.bundle.stopped_schedules());
-    let stopped: BTreeSet<_> = stopped.cloned().collect();
-    let is_certain = earlier.is_outdated() || !denials.is_empty() || !stopped.is_empty();
-    if is_unused || (earlier.has_rules_of(&project.file) && !is_certain) {
+    let is_certain = earlier.is_outdated()
+        || !denials.is_empty()
+        || !outdated_schedules(project, &earlier).is_empty()
+        || !demotions(project, workspace).is_empty();
+    let keeps_rules = project
+        .base
+        .iter()
+        .chain([&earlier])
+        .any(|it| it.has_rules_of(&project.file));
+    if is_unused || (keeps_rules && !is_certain) {
         return Some(bundle);
     }
     let compiled = compile(project, workspace, &earlier)?;
@@ -113,7 +131,7 @@ pub fn bundle(project: &Project, workspace: &Workspace) -> Option<Bundle> {
     let load = |it| Engine::load(&places::assumed(project, it)).ok();
     if is_certain || is_stricter(&load(&edited)?, &load(&bundle)?, workspace) {
         let mut pending = without_conflicts(edited, &bundle);
-        pending.stopped_schedules = stopped;
+        pending.source = Some(project.source.digest());
         if !denials.is_empty() {
             pending
                 .policies
@@ -132,7 +150,8 @@ fn removed_tool_denials(project: &Project, earlier: &Record) -> Vec<String> {
     let removed = earlier
         .tools
         .iter()
-        .filter(|it| !project.file.tools.contains_key(it.0));
+        .filter(|it| !project.file.tools.contains_key(it.0))
+        .filter(|(name, _)| project.base.iter().all(|it| it.tools.contains_key(*name)));
     let deny = |(number, key): (u32, &SkillKey)| Policy {
         id: format!("removed-tool-{number}"),
         annotations: vec![(
@@ -150,16 +169,14 @@ fn removed_tool_denials(project: &Project, earlier: &Record) -> Vec<String> {
     skills.map(|it| deny(it).text()).collect()
 }
 
-/// Returns the schedules that still run, although the edit removes them.
-fn removed_schedules<'a>(
-    project: &'a Project,
-    workspace: &'a Workspace,
-) -> impl Iterator<Item = &'a ScheduleId> {
-    let managed = Record::of(&workspace.bundle).schedules;
-    let all = workspace.schedules.iter().flatten();
-    all.filter(|it| it.disabled_at.is_none())
-        .map(|it| &it.schedule_id)
-        .filter(move |id| managed.contains_key(*id) && !project.file.schedules.contains_key(*id))
+/// Returns the schedules that the edit removes or changes.
+fn outdated_schedules(project: &Project, earlier: &Record) -> BTreeSet<ScheduleId> {
+    let [active, own] = [earlier, project.base.as_ref().unwrap_or(earlier)].map(|it| {
+        it.outdated_schedules(&project.file)
+            .cloned()
+            .collect::<BTreeSet<_>>()
+    });
+    &active & &own
 }
 
 /// Returns the users who lose a role through the edit, each with the roles that remain.
@@ -191,6 +208,10 @@ pub fn demotions<'a>(
         user.source == PrincipalSource::Api
             && user.kind != Some(ActorType::Service)
             && *kept != roles_of(user)
+            && project
+                .base
+                .iter()
+                .all(|it| it.principals.contains(&user.id) || it.added_roles.contains_key(&user.id))
     };
     leaving.chain(staying).filter(is_demoted).collect()
 }
@@ -241,14 +262,30 @@ fn compile(project: &Project, workspace: &Workspace, earlier: &Record) -> Option
         ..workspace.clone()
     };
     let people = People::of(&project.file, &known, earlier).ok()?;
-    let (compiled, problems) =
-        crate::rules::compile(&available, &skills, &people.roster, (workspace, earlier));
+    let compile =
+        |it: &Project| crate::rules::compile(it, &skills, &people.roster, (workspace, earlier));
+    let (compiled, problems) = compile(&available);
     // A rule that has stopped working, for example because its approver left, must not delay a new one.
     let is_in_new_rule = |problem: &Problem| {
         let rule = problem.rule().and_then(|it| project.file.rules.get(it));
         rule.is_some_and(|it| !earlier.declared.rules.contains(it))
     };
-    (!problems.iter().any(is_in_new_rule)).then_some(compiled)
+    if problems.iter().any(is_in_new_rule) {
+        return None;
+    }
+    if problems.is_empty() {
+        return Some(compiled);
+    }
+    // Without its `ask`, those who have left a team would still decide.
+    for problem in problems.iter().filter(|it| it.at.ends_with("/approvers")) {
+        let rule = available.file.rules.get_mut(problem.rule()?)?;
+        rule.deny = rule.ask.take();
+        rule.approvers = None;
+        rule.quorum = None;
+        rule.reason =
+            Some("too few people can approve this call: correct the project file".to_owned());
+    }
+    Some(compile(&available).0)
 }
 
 /// Removes the tools that only an `unlisted` server could have. A rule without any tool keeps its position.

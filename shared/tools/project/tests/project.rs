@@ -27,6 +27,8 @@ mod edits;
 mod errors;
 #[path = "project/first_match.rs"]
 mod first_match;
+#[path = "project/gaps.rs"]
+mod gaps;
 #[path = "project/kit.rs"]
 mod kit;
 #[path = "project/meaning.rs"]

@@ -492,6 +492,7 @@ fn plans(event: EventName) -> Value {
                 "counts": ["refundsPerDay"],
                 "excludesStanding": true,
                 "excludesBatch": true,
+                "countsAsAutomatic": true,
                 "loweredBy": ["rule-1"],
                 "waived": approval(),
                 "confirmation": "prompt",

@@ -13,7 +13,7 @@ use crate::cedar_values::{RequestBuildError, pair, record, string_value};
 pub(crate) fn cedar_type(input: &VisibleInput) -> &'static str {
     match input.kind {
         ValueType::Path if input.has_folders() => {
-            "{ equals: Set<String>, under: Set<String>, mayEqual: Set<String>, mayBeUnder: Set<String>, mayContain: Set<String> }"
+            "{ equals: Set<String>, under: Set<String>, mayEqual: Set<String>, mayBeUnder: Set<String> }"
         }
         ValueType::String | ValueType::Account | ValueType::Sql => "String",
         ValueType::Integer => "Long",
@@ -78,7 +78,6 @@ fn location(found: Location<'_>) -> Result<Value, RequestBuildError> {
         pair("under", strings(found.under)),
         pair("mayEqual", strings(found.may_be)),
         pair("mayBeUnder", strings(found.may_be_under)),
-        pair("mayContain", strings(found.may_contain)),
     ])
 }
 

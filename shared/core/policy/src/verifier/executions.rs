@@ -511,6 +511,7 @@ fn blocked(reason: String) -> StepVerdict {
         dynamic: false,
         excludes_standing: false,
         excludes_batch: false,
+        counts_as_automatic: false,
         lowered_by: Vec::new(),
         confirmation: None,
         confirmable: None,

@@ -48,7 +48,8 @@ impl BudgetCounter {
 pub(crate) fn counts_toward(limit: &Limit, verdict: &StepVerdict, authorizer: Authorizer) -> bool {
     let mut policies = verdict.policy_ids.iter();
     let matches = limit.matching.is_empty() || policies.any(|id| limit.matching.contains(id));
-    matches && (!limit.autonomous || authorizer == Authorizer::Policy)
+    matches
+        && (!limit.autonomous || authorizer == Authorizer::Policy || verdict.counts_as_automatic)
 }
 
 /// Adds the time and the totals that a recorded verdict was based on.

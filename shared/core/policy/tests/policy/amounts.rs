@@ -102,17 +102,17 @@ fn step_is_blocked_if_a_policy_depends_on_an_unreadable_amount() {
         expect![[r#"
             blocked blocked
               absent: blocked high by all
-                the amount cannot be read, but policy `cap` depends on it: `/amount/minor` contains nothing, `/amount/currency` contains nothing; specify a whole number of minor units and a currency such as `EUR`
+                the amount cannot be read, but policy `cap` depends on it: `/amount/minor` contains nothing, `/amount/currency` contains nothing; specify a number in the tool's unit, with no fraction of a cent, and a currency such as `EUR`
                 policy `all` permits it
               fraction: blocked high by all
-                the amount cannot be read, but policy `cap` depends on it: `/amount/minor` contains a fraction; specify a whole number of minor units and a currency such as `EUR`
+                the amount cannot be read, but policy `cap` depends on it: `/amount/minor` contains a fraction; specify a number in the tool's unit, with no fraction of a cent, and a currency such as `EUR`
                 policy `all` permits it
               large: blocked blocked by cap
                 never more than 100 EUR
               small: autonomous medium by all
                 policy `all` permits it
               text: blocked high by all
-                the amount cannot be read, but policy `cap` depends on it: `/amount/minor` contains a string that is not a valid amount; specify a whole number of minor units and a currency such as `EUR`
+                the amount cannot be read, but policy `cap` depends on it: `/amount/minor` contains a string that is not a valid amount; specify a number in the tool's unit, with no fraction of a cent, and a currency such as `EUR`
                 policy `all` permits it
         "#]],
     );
@@ -124,7 +124,7 @@ unless { context has amount && context.amount.minor > 10000 };"#,
         expect![[r#"
             blocked high
               text: blocked high by few
-                the amount cannot be read, but policy `few` depends on it: `/amount/minor` contains a string that is not a valid amount; specify a whole number of minor units and a currency such as `EUR`
+                the amount cannot be read, but policy `few` depends on it: `/amount/minor` contains a string that is not a valid amount; specify a number in the tool's unit, with no fraction of a cent, and a currency such as `EUR`
                 policy `few` permits it
         "#]],
     );
@@ -170,7 +170,7 @@ fn unreadable_amount_from_an_output_is_caught_by_the_second_verdict() {
         euros("20000"),
         expect![[r#"
             blocked high by all
-                the amount cannot be read, but policy `cap` depends on it: `/amount/minor` contains a string that is not a valid amount; specify a whole number of minor units and a currency such as `EUR`
+                the amount cannot be read, but policy `cap` depends on it: `/amount/minor` contains a string that is not a valid amount; specify a number in the tool's unit, with no fraction of a cent, and a currency such as `EUR`
                 policy `all` permits it"#]],
     );
 }

@@ -79,7 +79,7 @@ fn unknown_inputs_do_not_block_a_step() {
         expect![[r#"
             blocked blocked by too-much
                 too much
-                the amount cannot be read, but policy `too-much` depends on it: `/amount/minor` contains nothing, `/amount/currency` contains nothing; specify a whole number of minor units and a currency such as `EUR`"#]],
+                the amount cannot be read, but policy `too-much` depends on it: `/amount/minor` contains nothing, `/amount/currency` contains nothing; specify a number in the tool's unit, with no fraction of a cent, and a currency such as `EUR`"#]],
     );
 }
 

@@ -2970,8 +2970,8 @@ class PendingEdit(TypedDict):
 
     limits: NotRequired[dict[str, Limit]]
     policies: NotRequired[dict[str, str]]
-    # The schedules that were disabled because the edit removes them. They run again if it is reverted.
-    stoppedSchedules: NotRequired[list[str]]
+    # The digest of the project file that contains the edit.
+    source: NotRequired[str]
     trial: NotRequired[list[str]]
     visible: NotRequired[dict[str, VisibleInput]]
 
@@ -3433,6 +3433,9 @@ class StepVerdict(TypedDict):
     confirmable: NotRequired[ConfirmationChannel]
     # Present if the end user's confirmation replaces the approval that policy requires.
     confirmation: NotRequired[ConfirmationMethod]
+    # Whether only an unconfirmed edit requires the approval. Its approvers cannot exempt the call from a limit on
+    # automatic calls.
+    countsAsAutomatic: NotRequired[bool]
     # The IDs of the policies that deny the step even with approval. Like `reasons`, they only explain the verdict.
     deniedBy: NotRequired[list[str]]
     # Whether the verdict is provisional. The step is re-evaluated before it starts, because its inputs depend on

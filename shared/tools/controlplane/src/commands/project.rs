@@ -22,14 +22,15 @@ use std::{
 
 use anyhow::Context as _;
 use client::{failure::Failure, secrets::write_private};
-use local::up::project::{absolute, status::Status};
+use local::up::project::{absolute, status::Saved};
 use project::{PRIVATE_DIRECTORY, workspace::Location};
 use terminal::session::GlobalArgs;
 
 /// Returns whether the selected control plane is an `up` that applies this file itself.
 fn is_supervised(global: &GlobalArgs, file: &Path) -> bool {
-    let status = Status::read(&global.context_sibling(""));
-    global.selected_workspace().is_none() && status.is_some_and(|it| it.file == absolute(file))
+    let saved = Saved::read(&global.context_sibling(""));
+    global.selected_workspace().is_none()
+        && saved.is_some_and(|it| it.status.file == absolute(file))
 }
 
 fn location_of(global: &GlobalArgs, file: &Path) -> Location {

@@ -10,7 +10,7 @@ use contracts::{
     registry::OperationName,
 };
 use local::up::{
-    project::status::{State, Status},
+    project::status::{Saved, State, Status},
     saved_settings::last_generation,
 };
 use ops::doctor::{
@@ -107,15 +107,18 @@ async fn print_report(global: &GlobalArgs) -> Result<(), Failure> {
         json!({ "waitingFor": "connection", "limit": 1 }),
     )
     .await?;
+    let data = global.context_sibling("");
+    let saved = if global.selected_workspace().is_none() {
+        Saved::read(&data)
+    } else {
+        None
+    };
     let policy = calls::policy(api, None, None).await.ok();
     let bundle = policy.as_ref().map(|it| &it.bundle);
     let report = Report {
         url: api.console_url(""),
         workspace: api.workspace.to_string(),
-        project: global.selected_workspace().map_or_else(
-            || Status::read_for(&global.context_sibling(""), bundle),
-            |_| None,
-        ),
+        project: saved.map(|it| it.current(&data, bundle)),
         tools,
         backup: backup::summary(&global.context()?).await,
         trial: policy.map(|it| it.bundle.trial),
@@ -154,7 +157,7 @@ impl Report {
         if let Some(project) = &self.project {
             let state = match project.state {
                 State::Applied => "is applied",
-                State::Reading => "has an edit that `up` is still reading",
+                State::Reading => "has an edit that `up` is still processing",
                 State::Waiting => "has an edit that is not applied yet:",
                 State::Failed => "is not applied:",
                 State::Replaced => "has been replaced by another version:",

@@ -4,7 +4,7 @@
 //! * [`prepared`]: everything that an edit needs, checked before anything changes
 //! * `confirmation`: asks a person before an edit loosens anything; `answer`: reads their answer in the terminal
 //! * [`host`]: the local key and tokens; `relocation`: a project after a restore
-//! * `channels`: runs the project's channels; `approvals`: their votes
+//! * `channels`: runs the project's channels; `approvals`: their votes; `schedules`: those edited while `up` was stopped
 //! * `watch`: detects edits; [`status`]: the outcome of the last one; `applied`: the last version that took effect
 
 mod answer;
@@ -16,6 +16,7 @@ pub mod host;
 pub mod pinning;
 pub mod prepared;
 pub(super) mod relocation;
+pub(super) mod schedules;
 pub mod sign_in;
 pub mod status;
 pub mod watch;
@@ -98,7 +99,7 @@ pub struct Startup {
 impl Startup {
     /// Fails if the file of a new control plane is invalid. An existing one starts with the last valid version.
     pub async fn check(args: &Args, screen: Screen) -> Result<Self, Failure> {
-        let file = args.project.clone().unwrap_or_else(|| FILE_NAME.into());
+        let file = selected_file(args);
         let is_wanted = args.project.is_some() || file.exists();
         let is_new = !args.data.join(client::context::CREDENTIALS).exists();
         let mut checked = None;
@@ -132,6 +133,10 @@ impl Startup {
         }
         Ok(())
     }
+}
+
+fn selected_file(args: &Args) -> PathBuf {
+    args.project.clone().unwrap_or_else(|| FILE_NAME.into())
 }
 
 /// Returns the workspace that `up` creates.
@@ -293,14 +298,19 @@ impl<'a> Reloader<'a> {
         }
         let applied = async {
             let workspace = self.workspace().await?;
+            let replaced = self.replaced(&workspace);
             // A copy that is merely outdated has no edit.
-            if self
-                .replaced(&workspace)
-                .is_some_and(|it| it.has_text_of(project))
+            if replaced
+                .as_ref()
+                .is_some_and(|it| it.has_content_of(project))
             {
                 return Ok(false);
             }
-            restrictions::apply(&self.admin, project, &workspace, &mut self.position).await
+            let project = Project {
+                base: replaced.map(|it| it.record),
+                ..project.clone()
+            };
+            restrictions::apply(&self.admin, &project, &workspace, &mut self.position).await
         };
         match applied.await {
             Ok(is_restricted) => self.is_restricted = is_restricted,
@@ -335,7 +345,7 @@ impl<'a> Reloader<'a> {
         if self.is_replaced && consent == Consent::Given {
             consent = Consent::AskLater;
         }
-        let is_outdated = replaced.is_some_and(|it| it.has_text_of(project));
+        let is_outdated = replaced.is_some_and(|it| it.has_content_of(project));
         // The first start of a project lists nothing.
         let mut is_listed = workspace.bundle.project.is_none() && consent != Consent::Ask;
         if project.unpinned().next().is_some() {
@@ -373,9 +383,9 @@ impl<'a> Reloader<'a> {
         }
         let data = self.directory.root();
         let planned = &prepared.plan.bundle;
-        Applied::save(data, project, &[&workspace.bundle, planned])?;
+        Applied::save(data, project, planned, Some(&workspace.bundle))?;
         self.apply(project, &workspace, &prepared).await?;
-        Applied::save(data, project, &[planned])?;
+        Applied::save(data, project, planned, None)?;
         relocation::finish(self.directory)?;
         // A lock file that another program has just replaced is not overwritten.
         if !self.watch.has_changed() && project.write_lock()? {
@@ -449,7 +459,11 @@ impl<'a> Reloader<'a> {
             () = self.watch.changed() => return Err(Interruption::Superseded),
         };
         match decision {
-            Decision::Confirmed => Ok(()),
+            Decision::Confirmed => {
+                self.is_restricted = false;
+                self.save_status(State::Reading, "");
+                Ok(())
+            }
             Decision::Declined(cause) => Err(Interruption::Declined(cause)),
         }
     }
@@ -519,9 +533,9 @@ impl<'a> Reloader<'a> {
         let status = Status {
             file: absolute(&self.file),
             state,
-            detail: self.with_restrictions(detail),
+            detail: detail.to_owned(),
         };
-        if let Err(error) = status.write(self.directory, self.text) {
+        if let Err(error) = status.write(self.directory, self.text, self.is_restricted) {
             self.screen.note("warning", &format!("{error:#}"));
         }
     }

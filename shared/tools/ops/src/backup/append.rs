@@ -1,4 +1,4 @@
-//! Appends the events that a restore decides, in place of intake.
+//! Appends events in place of intake, such as those that a restore decides.
 
 use std::{collections::BTreeSet, sync::Arc};
 
@@ -6,6 +6,7 @@ use client::failure::Failure;
 use contracts::{
     event::{Event, Service},
     facts::{Actor, ActorType},
+    ids::PrincipalId,
     record::{Cause, seal},
     subject::AggregateId,
     time::Timestamp,
@@ -18,19 +19,25 @@ use journal::Journal;
 pub(super) const CONCURRENCY: usize = 64;
 
 pub(super) fn restore_actor() -> Result<Actor, Failure> {
-    Ok(Actor {
+    Ok(service_actor(
+        RESTORE_ACTOR.parse().map_err(anyhow::Error::new)?,
+    ))
+}
+
+pub(crate) const fn service_actor(id: PrincipalId) -> Actor {
+    Actor {
         task: None,
         kind: ActorType::Service,
-        id: RESTORE_ACTOR.parse().map_err(anyhow::Error::new)?,
+        id,
         grants: BTreeSet::new(),
         via: None,
         name_since: None,
         client: None,
-    })
+    }
 }
 
 /// Stores the events, and returns the state after them.
-pub(super) async fn store<A: Aggregate>(
+pub(crate) async fn store<A: Aggregate>(
     journal: &Arc<dyn Journal>,
     aggregate: &AggregateId,
     mut state: A,

@@ -8,7 +8,7 @@ use contracts::{
 use rules::people::group_of;
 
 use super::Account;
-use crate::file::ProjectFile;
+use crate::{file::ProjectFile, source::Problem};
 
 pub(crate) type Mentions = BTreeMap<PrincipalId, Mention>;
 
@@ -98,6 +98,30 @@ pub(super) fn of(file: &ProjectFile, has_own_roles: impl Fn(&PrincipalId) -> boo
     }
     crate::channels::add_accounts(file, &mut all);
     all
+}
+
+/// Warns of each team that makes approvers of its members, although it may be meant to select callers.
+pub(super) fn doubtful_teams(
+    file: &ProjectFile,
+    has_own_roles: impl Fn(&PrincipalId) -> bool,
+) -> Vec<Problem> {
+    let only_calls = |id: &PrincipalId| {
+        let roles = file.people.get(id).and_then(Option::as_ref);
+        roles.is_some_and(|it| it.iter().all(|it| *it != Role::Approver))
+    };
+    let check = |(team, members): (&String, &Vec<PrincipalId>)| {
+        let usage @ Usage::Unnamed { may_be_callers } = Usage::of(file, team) else {
+            return None;
+        };
+        let mut people = members.iter().filter(|it| group_of(it).is_none());
+        let id = people
+            .find(|it| usage.approves(has_own_roles(it)) && (may_be_callers || only_calls(it)))?;
+        let message = format!(
+            "no rule names the team `{team}`, so it makes `{id}` an approver: name it under `user` or `approvers`, or remove it"
+        );
+        Some(Problem::new(pointer::join("/teams", team), message))
+    };
+    file.teams.iter().filter_map(check).collect()
 }
 
 /// How the rules use a team.

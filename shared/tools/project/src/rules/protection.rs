@@ -10,7 +10,7 @@ use contracts::{
 use paths::protected;
 use rules::{
     arguments::{Argument, field_names},
-    cedar::{AUTOMATICALLY, Policy, WITH_APPROVAL, any, literal, set},
+    cedar::{AUTOMATICALLY, Policy, WITH_APPROVAL, literal, set},
     compile::{Compiler, Location},
     inputs::{Reading, extend},
     report::PROTECTION_PREFIX,
@@ -30,9 +30,6 @@ const READ: &str = "read_by_any_tool";
 /// A directory that contains this path contains the project.
 const OWN_FILE: &str = "./controlplane.yaml";
 
-/// The words in the names of tools that can replace a whole directory.
-const DIRECTORY_VERBS: [&str; 4] = ["move", "rename", "delete", "copy"];
-
 /// The number of pointers that a visible input can have for one action.
 const ARGUMENTS_MAX: usize = 16;
 
@@ -46,7 +43,6 @@ impl Protections<'_, '_> {
     pub(super) fn add_all(&mut self) {
         let secrets = secrets();
         let settings = &secrets | &self.settings();
-        let containers = [OWN_FILE, paths::CREDENTIALS];
         // No policy tests the exceptions. A longer name hides the shorter one that it starts with.
         let exceptions = protected::WORKTREES
             .into_iter()
@@ -78,14 +74,9 @@ impl Protections<'_, '_> {
             )
         };
         for input in writes {
-            let is_move = any(DIRECTORY_VERBS.map(|it| format!("resource.name like \"*{it}*\"")));
-            let replaces = format!(
-                "({is_move} && context.inputs.{input}.mayContain.containsAny({}))",
-                set(containers)
-            );
             self.add_high_risk(
                 &input,
-                &any([is_under(&input, &settings), replaces]),
+                &is_under(&input, &settings),
                 "the call could change the configuration of the control plane or of an agent",
             );
         }

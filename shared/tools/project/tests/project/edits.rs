@@ -128,19 +128,20 @@ fn a_higher_quorum_and_a_smaller_team_apply_while_new_approvers_wait() {
             "2 of a or b",
         ),
         // The new approvers could decide without a confirmed one.
-        ("approvers: a", "approvers: [a, b, c], quorum: 2", "a"),
+        ("approvers: a", "approvers: [a, b, c], quorum: 2", "nobody"),
         (
             "approvers: [a, b]",
             "approvers: [c, d], quorum: 2",
-            "2 of a or b",
+            "nobody",
         ),
     ] {
         let office = Office::new().applied(&file(before));
         let mut edited = office.compile(&file(after));
         edited.plan.bundle = restrictions::bundle(&edited.project, &office.workspace).unwrap();
         let outcome = edited.outcome(&edited.evaluator(), "send");
+        assert_eq!(outcome.decision.as_str() == "deny", meanwhile == "nobody");
         assert_eq!(
-            outcome.approvers.unwrap(),
+            outcome.approvers.as_deref().unwrap_or("nobody"),
             meanwhile,
             "from {before} to {after}"
         );
@@ -249,4 +250,33 @@ fn removing_a_schedule_needs_no_confirmation() {
     let changes = Office::new().applied(schedule).compile("[]").plan.changes;
     let found = changes.iter().find(|it| it.text == "- schedule daily");
     assert!(!found.unwrap().needs_confirmation);
+}
+
+#[test]
+fn a_team_that_becomes_too_small_does_not_leave_its_former_members_in_charge() {
+    let file = "[{ ask: office/send, approvers: finance, quorum: 2 }]\nteams: { finance: [a, b], legal: [b] }";
+    let office = Office::new().applied(file);
+    let mut compiled = office.compile(file);
+    let edited = office.load(&file.replace("[a, b]", "[a]"));
+    compiled.plan.bundle = restrictions::bundle(&edited, &office.workspace).unwrap();
+    compiled.expect(&[("send", "deny rule_denies 1"), ("read", "allow")]);
+}
+
+#[test]
+fn splitting_a_limit_or_changing_the_time_zone_is_announced() {
+    let rule =
+        |names| format!("{{ allow: office/pay, when: {{ name: {names} }}, limit: 3 per day }}");
+    let before = format!("[{}]", rule("[a, b]"));
+    let office = Office::new().applied(&before);
+    for after in [
+        format!("[{}, {}]", rule("a"), rule("b")),
+        format!("{before}\ntimeZone: Pacific/Auckland"),
+    ] {
+        let plan = office.compile(&after).plan;
+        assert!(plan.needs_confirmation());
+        assert!(
+            plan.changes.iter().any(|it| it.text.contains("at zero")),
+            "{after}"
+        );
+    }
 }

@@ -42,6 +42,7 @@ fn actions() -> Value {
         "move": action("write", "medium", json!({ "source": text, "destination": text })),
         "send": action("external", "medium", json!({ "to": list, "cc": list, "bcc": list, "subject": text })),
         "query": action("write", "medium", json!({ "sql": text })),
+        "run": action("write", "medium", json!({ "query": { "type": "string", "description": "SQL to execute" } })),
         "pay": pay,
     })
 }

@@ -126,6 +126,7 @@ impl FakeVerifier {
             dynamic,
             excludes_standing: false,
             excludes_batch: false,
+            counts_as_automatic: false,
             lowered_by: Vec::new(),
             confirmation: None,
             confirmable: None,

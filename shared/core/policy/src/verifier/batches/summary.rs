@@ -112,6 +112,7 @@ pub(super) fn combine(
         dynamic: false,
         excludes_standing: false,
         excludes_batch: false,
+        counts_as_automatic: false,
         lowered_by: lowered_by.into_iter().cloned().collect(),
         confirmation: None,
         confirmable: None,

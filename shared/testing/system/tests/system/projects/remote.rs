@@ -156,8 +156,8 @@ async fn a_policy_from_another_development_machine_keeps_the_local_key() {
     }
 }
 
-/// Applies a copy of the project to which `rest` is added.
-fn apply_copy(world: &World, shop: &Shop, rest: &str) {
+/// Applies a copy of the project to which `rest` is added, and returns the output.
+fn apply_copy(world: &World, shop: &Shop, rest: &str) -> String {
     let copy = directory();
     for name in ["shop.json", "controlplane.lock"] {
         fs::copy(shop.files.path().join(name), copy.path().join(name)).unwrap();
@@ -166,7 +166,9 @@ fn apply_copy(world: &World, shop: &Shop, rest: &str) {
     fs::write(&file, shop.tools() + rest).unwrap();
     world
         .type_in(&["apply", "--project", file.to_str().unwrap(), "--yes"])
-        .exits(0);
+        .exits(0)
+        .out
+        .clone()
 }
 
 #[tokio::test]
@@ -201,6 +203,10 @@ async fn an_outdated_copy_says_so_and_undoes_nothing() {
         .await;
     is_in(&world, "waiting").await;
     assert_eq!(call(&world, "list", "a").await["outcome"], "denied");
+    // Its own restriction applies, and removes nothing that it has never had.
+    shop.write("rules: [{ deny: shop/order }]");
+    world.process().nth_line(2, "apply this edit?").await;
+    assert_eq!(call(&world, "order", "a").await["outcome"], "denied");
     let users = world.ask(&["user", "list"]);
     let bot = users["items"]
         .as_array()
@@ -229,4 +235,39 @@ async fn a_failing_example_keeps_all_but_the_restrictions_from_applying() {
         .exits(1)
         .stderr_has("example 1: expected `ask`");
     assert_eq!(call(&world, "drop", "a").await["outcome"], "waiting");
+}
+
+#[tokio::test]
+async fn both_sides_learn_that_an_apply_withdrew_a_waiting_denial() {
+    let shop = Shop::new("");
+    let world = shop.up().await;
+    shop.write("rules: [{ deny: shop/list }, { allow: shop/drop }]");
+    requested_edit(&world).await;
+    let reports = async |text: &str| {
+        poll(text, async || {
+            world.ask(&["status"])["project"]["detail"]
+                .to_string()
+                .contains(text)
+        })
+        .await;
+    };
+    reports("restrictions already apply").await;
+    let output = apply_copy(&world, &shop, "agents: [bot]");
+    assert_contains(&output, "! more calls run automatically: shop/list");
+    reports("restrictions no longer apply").await;
+}
+
+#[tokio::test]
+async fn a_confirmed_override_lowers_an_effect() {
+    let shop = Shop::new("");
+    let world = shop.up().await;
+    let lowered = shop.tools().replace(
+        " }",
+        ", overrides: { order: { effect: read, risk: low } } }",
+    );
+    fs::write(shop.file(), lowered).unwrap();
+    let edit = requested_edit(&world).await;
+    world.type_in(&["approve", &edit, "--yes"]).exits(0);
+    world.process().line("the edit is applied").await;
+    assert_eq!(call(&world, "order", "a").await["outcome"], "done");
 }

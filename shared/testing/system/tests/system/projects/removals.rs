@@ -35,3 +35,26 @@ async fn removed_tools_and_schedules_stop_until_the_edit_is_reverted() {
     has_schedules(&["running"]).await;
     world.replays_without_differences();
 }
+
+#[tokio::test]
+async fn a_schedule_that_was_edited_during_a_stop_is_suspended_before_intake_starts() {
+    let file = |note| {
+        format!(
+            "schedules: {{ fee: {{ cron: '0 6 1 1 *', call: shop/order, with: {{ note: {note} }} }} }}"
+        )
+    };
+    let shop = Shop::new(&file("old"));
+    let mut world = shop.up().await;
+    world.stop().await;
+    shop.write(&file("new"));
+    world.again_with(&["--project", &shop.file()]).await;
+    let edit = requested_edit(&world).await;
+    let disabled_by = || {
+        world.ask(&["ask", "schedule.list", r#"{"scheduleId":"fee"}"#])["items"][0]["disabledBy"]
+            .take()
+    };
+    assert_eq!(disabled_by(), "up");
+    world.type_in(&["approve", &edit, "--yes"]).exits(0);
+    poll("the new version runs", async || disabled_by().is_null()).await;
+    world.replays_without_differences();
+}

@@ -85,3 +85,30 @@ async fn a_removed_approver_cannot_vote_while_the_edit_waits() {
     poll("the call runs", async || shop.calls() == ["/order"]).await;
     world.replays_without_differences();
 }
+
+#[tokio::test]
+async fn an_unconfirmed_approver_cannot_exceed_a_limit() {
+    let file = |first: &str| {
+        format!(
+            "rules: [{first}{{ allow: shop/order, limit: 1 per month }}, {{ ask: shop/order, approvers: ann }}]\npeople: {{ ann: approver, dan: approver }}"
+        )
+    };
+    let shop = Shop::new(&file(""));
+    let world = shop.up().await;
+    shop.write(&file("{ ask: shop/order, approvers: dan }, "));
+    requested_edit(&world).await;
+    let mut waiting = Vec::new();
+    for note in ["a", "b"] {
+        waiting.push(call(&world, "order", note).await);
+    }
+    for (entry, outcome) in waiting.iter().zip(["done", "denied"]) {
+        let id = entry["executionId"].as_str().unwrap();
+        world.type_in(&["--as", "dan", "approve", id, "--yes"]);
+        poll(outcome, async || {
+            world.ask(&["log", id])["outcome"] == outcome
+        })
+        .await;
+    }
+    assert_eq!(shop.calls(), ["/order"]);
+    world.replays_without_differences();
+}

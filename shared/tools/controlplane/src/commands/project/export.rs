@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use client::failure::Failure;
 use contracts::{operations::notice::ListOutput, registry::OperationName};
 use local::up::directory::Settings;
-use local::up::project::status::{State, Status};
+use local::up::project::status::{Saved, State};
 use project::{
     bundle_directory,
     export::{CEDAR_DIRECTORY, Export},
@@ -38,8 +38,10 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
     }
     let root = super::root_of(file)?;
     let session = global.session("admin")?;
+    let data = global.context_sibling("");
+    let saved = Saved::read(&data);
     let mut workspace = Workspace::fetch(&session.api, Location::Remote, None).await?;
-    if let Some(status) = Status::read_for(&global.context_sibling(""), Some(&workspace.bundle))
+    if let Some(status) = saved.map(|it| it.current(&data, Some(&workspace.bundle)))
         && status.state == State::Applied
         && global.selected_workspace().is_none()
     {

@@ -108,11 +108,8 @@ impl Comparison {
         let plan = Plan::new(&project, &placed)?;
         let screen = session.screen;
         screen.print_json_page(&json!({ "changes": plan.changes, "warnings": plan.warnings }));
-        if workspace.bundle.pending.is_some() {
-            let note = format!(
-                "an earlier edit is incomplete, but {}",
-                restrictions::IN_EFFECT
-            );
+        if workspace.bundle.pending_source() == Some(project.source.digest()) {
+            let note = format!("this edit is incomplete, but {}", restrictions::IN_EFFECT);
             screen.with_notes_to_stderr().note("note", &note);
         }
         for warning in &plan.warnings {
@@ -191,18 +188,13 @@ async fn restrict(file: &Path, has_consent: bool, global: &GlobalArgs) -> Result
     };
     let workspace = Workspace::fetch(&api, Location::Remote, None).await?;
     if !has_consent {
-        let has_demotions = !restrictions::demotions(&project, &workspace).is_empty();
-        if restrictions::bundle(&project, &workspace)
-            .is_none_or(|it| it.pending.is_none() && !has_demotions)
-        {
+        if restrictions::bundle(&project, &workspace).is_none_or(|it| it.pending.is_none()) {
             return Ok(());
         }
         let question = "the file cannot be applied as a whole: apply only its restrictions";
         terminal::prompt::confirm(screen, question, "nothing was changed", "apply them")?;
     }
-    let mut position = None;
-    if restrictions::apply(&api, &project, &workspace, &mut position).await? {
-        client::calls::policy(&api, None, position).await?;
+    if restrictions::apply(&api, &project, &workspace, &mut None).await? {
         screen.with_notes_to_stderr().note(
             "note",
             &format!("the edit is incomplete, but {}", restrictions::IN_EFFECT),

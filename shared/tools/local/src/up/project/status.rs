@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use anyhow::Context as _;
 use client::secrets::{read_json, write_private_json};
 use contracts::{bundle::Bundle, canonical::Digest};
-use project::source::Source;
+use project::{restrictions::IN_EFFECT, source::Source};
 use serde::{Deserialize, Serialize};
 
 use super::applied::Applied;
@@ -13,6 +13,8 @@ use crate::up::directory::Directory;
 
 /// The file's path in the data directory.
 const FILE: &str = "run/project.json";
+
+const WITHDRAWN: &str = "its restrictions no longer apply, because another version has been applied since: update this copy, and save it";
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Status {
@@ -22,13 +24,17 @@ pub struct Status {
     pub detail: String,
 }
 
+/// What `up` knows. Another copy of the file may have been applied since.
 #[derive(Serialize, Deserialize)]
-struct Saved {
+pub struct Saved {
     #[serde(flatten)]
-    status: Status,
+    pub status: Status,
     /// The digest of the text that `up` last read.
     #[serde(default)]
     text: Option<Digest>,
+    /// Whether `up` has applied the restrictions of that text.
+    #[serde(default)]
+    is_restricted: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -44,33 +50,50 @@ pub enum State {
     Replaced,
 }
 
-impl Status {
+impl Saved {
     /// Returns `None` unless `up` has read a project file for the data directory `data`.
     pub fn read(data: &Path) -> Option<Self> {
-        let Saved { mut status, text } = read_json(&data.join(FILE)).ok()??;
-        let current = Source::read(&status.file).ok().map(|it| it.digest());
-        if status.state == State::Applied
-            && text.zip(current).is_some_and(|(read, now)| read != now)
-        {
-            status.state = State::Reading;
-        }
-        Some(status)
+        read_json(&data.join(FILE)).ok()?
     }
 
-    /// Like [`Self::read`], and also compares the file with the workspace's active policy.
-    pub fn read_for(data: &Path, active: Option<&Bundle>) -> Option<Self> {
-        let mut status = Self::read(data)?;
-        if status.state == State::Applied
+    /// Compares it with the file, and with a policy that was fetched after [`Self::read`].
+    pub fn current(self, data: &Path, active: Option<&Bundle>) -> Status {
+        let Self {
+            mut status,
+            text,
+            is_restricted,
+        } = self;
+        let current = Source::read(&status.file).ok().map(|it| it.digest());
+        let is_edited = text.zip(current).is_some_and(|(read, now)| read != now);
+        if status.state == State::Applied && is_edited {
+            status.state = State::Reading;
+        } else if status.state == State::Applied
             && active.is_some_and(|it| Applied::if_replaced(data, it).is_some())
         {
             status.state = State::Replaced;
             "see `controlplane diff`, and update this copy".clone_into(&mut status.detail);
+        } else if is_restricted && !is_edited {
+            let is_withdrawn = active.is_some_and(|it| it.pending_source() != text);
+            let effect = if is_withdrawn { WITHDRAWN } else { IN_EFFECT };
+            status.detail = format!("{}; {effect}", status.detail);
         }
-        Some(status)
+        status
     }
+}
 
-    pub(super) fn write(self, directory: &Directory, text: Option<Digest>) -> anyhow::Result<()> {
-        write_private_json(&directory.root().join(FILE), &Saved { status: self, text })
+impl Status {
+    pub(super) fn write(
+        self,
+        directory: &Directory,
+        text: Option<Digest>,
+        is_restricted: bool,
+    ) -> anyhow::Result<()> {
+        let saved = Saved {
+            status: self,
+            text,
+            is_restricted,
+        };
+        write_private_json(&directory.root().join(FILE), &saved)
             .context("cannot save the project's status")
     }
 }
