@@ -1,5 +1,5 @@
 //! Re-derives the executor's events. A worker's result is treated as an external input. Every other event must be
-//! the first one that `drive` produces.
+//! the first one that `drive` produces, except after a lapsed vote.
 //!
 //! `drive` depends on inputs that not every event records: which executor process decided, which messages it had
 //! just received, and which steps it had in flight. Replay tries different values for these inputs only for an
@@ -26,12 +26,13 @@ use domain::{
         attempt_outcome::{self, Failure, Outcome, Success},
         running::{self, Context},
     },
+    trace::step_of,
 };
 use serde_json::Value;
 use uuid::Uuid;
 
 use crate::{
-    derived::{DecisionContext, Derivation, keep_first},
+    derived::{DecisionContext, Derivation},
     report::DifferenceKind,
 };
 
@@ -94,9 +95,21 @@ fn candidate_events(
             catalogue,
             token_hash: &|_, _| inputs.token_hash,
         };
-        possible.extend(keep_first(running::drive(state, &context)));
+        for event in running::drive(state, &context) {
+            let may_come_later = may_follow_a_lapse(state, &event);
+            possible.push(event);
+            if !may_come_later {
+                break;
+            }
+        }
     }
     possible
+}
+
+/// A lapse is stored together with the next events of other steps. Its own step continues only after those.
+fn may_follow_a_lapse(state: &Execution, event: &Event) -> bool {
+    let step = current_run(state).and_then(|(_, run)| run.steps.get(step_of(event)?));
+    matches!(event, Event::VoteLapsed(_)) || step.is_some_and(|it| it.lapse.is_some())
 }
 
 /// The inputs of an executor decision other than the state, time and catalog.
