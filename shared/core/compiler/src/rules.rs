@@ -329,6 +329,11 @@ impl Rules {
         self.0 >= 4
     }
 
+    /// Rules 5 and later never approve a repeated item with its batch, even if its first attempt needed no approval.
+    pub const fn review_repeated_items(self) -> bool {
+        self.0 >= 5
+    }
+
     /// Rules 5 and later record the teams of the person that a task acts for.
     pub const fn record_teams(self) -> bool {
         self.0 >= 5

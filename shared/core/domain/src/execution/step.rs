@@ -71,6 +71,8 @@ pub struct Step {
     /// The approval rule that applied before the step was corrected, was retried as a compensation, or had its
     /// approval withdrawn. The rule still applies even if policy now requires no approval.
     pub retained_approval: Option<ApprovalRule>,
+    /// Whether a person repeated the step after an unknown outcome. The list of a batch does not show that.
+    pub is_repeat: bool,
     /// Whether the step must be re-evaluated, because an amount in the plan or its task may have changed since its
     /// verdict.
     pub needs_verdict: bool,
@@ -356,6 +358,7 @@ impl Step {
             correction_outdated_by: None,
             influences: Vec::new(),
             retained_approval: None,
+            is_repeat: false,
             needs_verdict: false,
             earlier_effects: Vec::new(),
             earlier_outputs: None,

@@ -44,7 +44,10 @@ impl Step {
 
     /// Returns whether an approver must review this item itself, because it differs from what the list shows.
     fn needs_own_approval(&self) -> bool {
-        !self.runs_as_planned() || self.blocks > 0 || self.retained_approval.is_some()
+        !self.runs_as_planned()
+            || self.is_repeat
+            || self.blocks > 0
+            || self.retained_approval.is_some()
     }
 }
 

@@ -336,6 +336,7 @@ pub(super) fn retry_requested(
             step = count_additional_effect(step);
         }
         // The votes on a batch cover one effect of each item.
+        step.is_repeat |= is_confirmed && Rules::recorded(event.rules).review_repeated_items();
         if is_confirmed && step.retained_approval.is_none() {
             step.retained_approval = item_approval_rule(run, id);
         }
