@@ -110,8 +110,9 @@ impl Execution {
         ensure(!self.is_in_flight(), Rule::FinishedInFlight, || {
             "it failed while an attempt is running".to_owned()
         })?;
+        // A retry that never starts leaves the failed run as it was, with the compensations that it abandoned.
         ensure(
-            self.next_to_compensate().is_none(),
+            !running || self.next_to_compensate().is_none(),
             Rule::NotCompensated,
             || {
                 format!(
@@ -184,7 +185,11 @@ impl Execution {
             // The deadline must not stop the execution while a reported result is still waiting to be recorded.
             FailureCode::DeadlineExceeded => {
                 shared.check_due(self.deadlines().min())?;
-                let is_reported = self.steps.values().any(|step| step.is_reported);
+                let is_reported = self.steps.values().any(|step| {
+                    // Between two polls, an output that does not end them leaves nothing to record.
+                    step.is_reported
+                        && (step.in_flight().is_some() || !step.has_reported_unsatisfied_poll())
+                });
                 !is_reported && self.deadlines().any(|due| reason.time >= due)
             }
         };
