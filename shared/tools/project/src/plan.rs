@@ -5,8 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use bridge::proposal::warning_lines;
 use client::failure::Failure;
 use contracts::{
-    bundle::ALL_TOOLS,
-    bundle::{Bundle, BundleFinding},
+    bundle::{ALL_TOOLS, Bundle, BundleFinding},
     facts::facts_digest,
     ids::{ScheduleId, SkillKey},
     manifest::SkillManifest,

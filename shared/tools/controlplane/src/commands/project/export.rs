@@ -4,8 +4,10 @@ use std::path::PathBuf;
 
 use client::failure::Failure;
 use contracts::{operations::notice::ListOutput, registry::OperationName};
-use local::up::directory::Settings;
-use local::up::project::status::{Saved, State};
+use local::up::{
+    directory::Settings,
+    project::status::{Saved, State},
+};
 use project::{
     bundle_directory,
     export::{CEDAR_DIRECTORY, Export},
