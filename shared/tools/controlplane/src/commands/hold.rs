@@ -239,7 +239,10 @@ async fn unknown_actor_warning(api: &Api, hold: &Hold) -> Option<String> {
         .await;
     let is_end_user = tasks.is_ok_and(|it| it.total > 0);
     (found.total == 0 && !is_end_user && !hold.everywhere).then(|| {
-        format!("`{actor}` has never submitted an intent in this workspace: check the spelling")
+        format!(
+            "`{actor}` has never submitted an intent in this workspace: check the spelling; \
+             a hold on a team's name stops none of its members"
+        )
     })
 }
 
