@@ -80,7 +80,7 @@ impl Call {
         };
         let mut requests = FuturesUnordered::new();
         requests.push(self.send_request(name, until, options, Duration::ZERO));
-        let mut lost = pin!(self.wait_for_lost_reply(name));
+        let mut lost = pin!(self.wait_for_lost_reply(name, Instant::now()));
         loop {
             tokio::select! {
                 biased;
@@ -118,7 +118,7 @@ impl Call {
                     options.prior_requests = PriorRequests::ReplyLost;
                     options.resend = Some(Resend::AtOnce);
                     requests.push(self.send_request(name, until, options, Duration::ZERO));
-                    lost.set(self.wait_for_lost_reply(name));
+                    lost.set(self.wait_for_lost_reply(name, Instant::now()));
                 }
             }
         }
@@ -137,13 +137,14 @@ impl Call {
         }
     }
 
-    /// Waits until the reply may have been lost. Waits forever if the call must not be repeated.
-    async fn wait_for_lost_reply(&self, name: &str) {
+    /// Waits until the reply may have been lost. Waits forever if the call must not be repeated. `since` must precede the
+    /// request, which can reach a worker before this is first polled.
+    async fn wait_for_lost_reply(&self, name: &str, since: Instant) {
         if !self.may_repeat || self.is_limited {
             return pending().await;
         }
         let subject = skill_subject(&self.workspace, name);
-        self.host.journal.response_lost(&subject).await;
+        self.host.journal.response_lost(&subject, since).await;
     }
 
     /// Sends one request, after a delay of `after`.

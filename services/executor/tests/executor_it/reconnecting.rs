@@ -101,6 +101,20 @@ async fn call_is_resent_after_the_executor_reconnects() {
 }
 
 #[tokio::test]
+async fn call_is_resent_although_the_broker_responds_slowly() {
+    let mut stage = Stage::start().await;
+    let steps = json!([{ "id": "one", "uses": "test.shop/look", "with": {} }]);
+    stage.world.submit(&steps).await;
+    let _lost = stage.call().await;
+    stage.relays[1].delay(Duration::from_millis(400));
+    stage.relays[0].cut();
+    stage.services[2].line("resending the request").await;
+    stage.relays[1].delay(Duration::ZERO);
+    let (_call, again) = stage.call().await;
+    assert_eq!(again["attempt"], 1);
+}
+
+#[tokio::test]
 async fn error_after_a_lost_reply_leaves_the_outcome_unknown() {
     let mut stage = Stage::start().await;
     let steps = json!([{ "id": "one", "uses": "test.shop/refund", "with": {} }]);

@@ -398,8 +398,8 @@ impl Messaging for JetStreamJournal {
         self.external.request(request).await
     }
 
-    async fn response_lost(&self, subject: &str) {
-        self.external.response_lost(subject).await;
+    async fn response_lost(&self, subject: &str, since: Instant) {
+        self.external.response_lost(subject, since).await;
     }
 
     async fn serve(&self, subject: &str, queue: &str) -> Result<Box<dyn Requests>, Unavailable> {

@@ -357,9 +357,9 @@ pub trait Messaging: Send + Sync {
     async fn request(&self, request: Request) -> Result<Reply, RequestError>;
 
     /// Waits until the response to a pending request may have been lost, either because this process reconnected or
-    /// because a process that serves the subject lost its connection. Never returns if the implementation cannot
-    /// detect this. Cancel-safe.
-    async fn response_lost(&self, _subject: &str) {
+    /// because a process that serves the subject lost its connection after `since`. Never returns if the
+    /// implementation cannot detect this. Cancel-safe.
+    async fn response_lost(&self, _subject: &str, _since: Instant) {
         std::future::pending::<()>().await;
     }
 

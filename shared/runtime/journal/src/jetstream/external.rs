@@ -6,7 +6,7 @@
 //! be retried on a dedicated connection, where no other response can interfere.
 
 use connection::Connection;
-use tokio::sync::Mutex;
+use tokio::{sync::Mutex, time::Instant};
 
 use super::{link::Link, options::ConnectOptions, serve, worker_connections::WorkerConnections};
 use crate::{
@@ -44,7 +44,7 @@ impl ExternalConnection {
     }
 
     /// Waits until a response may have been lost because either side lost its connection.
-    pub async fn response_lost(&self, subject: &str) {
+    pub async fn response_lost(&self, subject: &str, since: Instant) {
         // If a response closed the connection, this opens a new one.
         while let Ok(link) = self.link().await {
             let mut reconnections = link.reconnections();
@@ -56,7 +56,7 @@ impl ExternalConnection {
             tokio::select! {
                 biased;
                 () = reconnections.next() => return,
-                () = self.workers.wait_for_loss(&link, subject) => return,
+                () = self.workers.wait_for_loss(&link, subject, since) => return,
                 () = link.closed() => {}
             }
         }

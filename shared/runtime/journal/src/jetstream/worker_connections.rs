@@ -25,12 +25,10 @@ use crate::permissions::CONNECTIONS_QUERY;
 /// no polling.
 const POLL_INTERVAL: Duration = Duration::from_secs(3);
 
-/// How long to wait for the servers of a cluster to respond. Each reports its own connections.
+/// How long to wait for the other servers of a cluster after the first has responded. Each reports its own connections.
 const RESPONSE_TIMEOUT: Duration = Duration::from_millis(500);
 
-/// The polling delay after the broker does not respond, and (below) after it rejects the query. A broker with an
-/// older configuration rejects the query.
-const NO_RESPONSE_BACKOFF: Duration = Duration::from_mins(1);
+/// The polling delay after the broker rejects the query, as one with an older configuration does.
 const REJECTION_BACKOFF: Duration = Duration::from_hours(1);
 
 /// The time allowed for the clients of a lost server to reconnect elsewhere.
@@ -91,10 +89,9 @@ struct Connection {
 }
 
 impl WorkerConnections {
-    /// Waits until a connection that served `subject` is lost. Never returns if the broker does not report
+    /// Waits until a connection that served `subject` is lost after `since`. Never returns if the broker does not report
     /// connections.
-    pub async fn wait_for_loss(&self, link: &Link, subject: &str) {
-        let since = Instant::now();
+    pub async fn wait_for_loss(&self, link: &Link, subject: &str, since: Instant) {
         loop {
             sleep(POLL_INTERVAL).await;
             if self.has_lost(link, subject, since).await {
@@ -177,7 +174,8 @@ async fn poll_servers(link: &Link) -> (Duration, Vec<(ConnectionReport, Instant)
             return (POLL_INTERVAL, reports);
         }
     }
-    let deadline = Instant::now() + RESPONSE_TIMEOUT;
+    // A busy broker responds late, and is also the most likely to drop a connection.
+    let mut deadline = Instant::now() + POLL_INTERVAL;
     let mut rejection = pin!(link.publish_rejected(CONNECTIONS_QUERY));
     loop {
         let response = tokio::select! {
@@ -186,14 +184,10 @@ async fn poll_servers(link: &Link) -> (Duration, Vec<(ConnectionReport, Instant)
             _ = &mut rejection => return (REJECTION_BACKOFF, reports),
         };
         let Ok(Some(message)) = response else { break };
+        deadline = deadline.min(Instant::now() + RESPONSE_TIMEOUT);
         if let Ok(response) = serde_json::from_slice::<ConnectionReport>(&message.payload) {
             reports.push((response, Instant::now()));
         }
     }
-    let delay = if reports.is_empty() {
-        NO_RESPONSE_BACKOFF
-    } else {
-        POLL_INTERVAL / 2
-    };
-    (delay, reports)
+    (POLL_INTERVAL / 2, reports)
 }

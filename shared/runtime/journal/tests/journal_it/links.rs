@@ -13,7 +13,7 @@ use journal::{
 use testkit::{relay::Relay, user_client::UserClient};
 use tokio::{
     task::JoinSet,
-    time::{sleep, timeout},
+    time::{Instant, sleep, timeout},
 };
 
 use crate::{
@@ -99,14 +99,16 @@ async fn the_caller_is_notified_when_a_worker_reconnects() {
     let call = empty_request(&subject, Duration::from_secs(1));
     while executor.request(call.clone()).await.is_err() {}
 
-    let lost = executor.response_lost(&subject);
+    let lost = executor.response_lost(&subject, Instant::now());
     let quiet = timeout(Duration::from_secs(5), lost).await;
     assert!(
         quiet.is_err(),
         "a loss was reported although no connection changed"
     );
     let lost = async {
-        tokio::join!(executor.response_lost(&subject), async { wire.cut() });
+        tokio::join!(executor.response_lost(&subject, Instant::now()), async {
+            wire.cut();
+        });
     };
     timeout(LEFT_WITHIN, lost)
         .await
@@ -114,7 +116,9 @@ async fn the_caller_is_notified_when_a_worker_reconnects() {
     // A lost connection of another skill's worker must not be reported.
     let other = skill_subject(&acme(), "another");
     let others = async {
-        tokio::join!(executor.response_lost(&other), async { wire.cut() });
+        tokio::join!(executor.response_lost(&other, Instant::now()), async {
+            wire.cut();
+        });
     };
     assert!(timeout(Duration::from_secs(5), others).await.is_err());
 }
