@@ -27,7 +27,7 @@ use contracts::{
     wording::{redact_quoted, sanitize_text},
 };
 use domain::{
-    execution::{Execution, ExecutionState},
+    execution::{Execution, ExecutionState, Step},
     record::record,
 };
 use reqwest::Url;
@@ -241,12 +241,39 @@ pub(crate) fn compose(sources: &Sources<'_>, console: Option<&Console>) -> Optio
         (None, _) => "/incidents".to_owned(),
     };
     secrets.mask_text(&mut result.why);
+    let mut error = is_approval
+        .then(|| unknown_error(&state(), &result))
+        .flatten();
+    if let Some(error) = &mut error {
+        secrets.mask_text(error);
+    }
     Some(Notice {
         trigger: Some(trigger),
-        why: truncate(&redact_quoted(&result.why)),
+        why: truncate(&redact_except(&result.why, error.as_deref())),
         url: console.map(|console| format!("{}{page}", console.0)),
         ..result
     })
+}
+
+/// Quotes the error that left the outcome unknown for the step, or for the one that it compensates.
+fn unknown_error(execution: &Execution, notice: &Notice) -> Option<String> {
+    let state = execution.valid_state()?;
+    let step = state.effective(notice.step_id.as_ref()?)?;
+    let own = step.state.and_then(Step::quote_unknown_error);
+    own.or_else(|| {
+        state
+            .step(step.planned.undoes.as_ref()?)?
+            .quote_unknown_error()
+    })
+}
+
+/// Redacts the values that a reason quotes, except for a tool's error.
+fn redact_except(reason: &str, error: Option<&str>) -> String {
+    let Some(error) = error else {
+        return redact_quoted(reason);
+    };
+    let parts: Vec<_> = reason.split(error).map(redact_quoted).collect();
+    parts.join(error)
 }
 
 /// Returns what a call does, without its input values.

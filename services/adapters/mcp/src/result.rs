@@ -7,7 +7,7 @@ use contracts::{
     canonical::decimal,
     events::{executor::FailureCode, intake::Resolution},
     operations::{
-        execution::{Corrected, GetOutput, Resolved, StepStatus, StepSummary},
+        execution::{Corrected, Failure, GetOutput, Resolved, StepStatus, StepSummary},
         explanation::{Explained, Standing},
         trace::StepValues,
     },
@@ -138,9 +138,7 @@ result.structured_content = None;
                 || step.earlier_effects.is_some()
                 || matches!(step.status, StepStatus::Completed | StepStatus::Compensated)
         };
-        let cause = record.failure.as_ref().and_then(|it| it.message.as_deref());
-        let is_restored =
-            cause.is_some_and(|it| it.contains(contracts::wording::CANCELLED_BY_RESTORE));
+        let is_restored = record.failure.as_ref().is_some_and(is_by_restore);
         if is_cancelled(self.output) && !is_restored && !record.steps.iter().flatten().any(has_run)
         {
             let text = format!(
@@ -365,6 +363,14 @@ fn late_cancellation_note(output: &GetOutput) -> Option<String> {
 fn is_cancelled(output: &GetOutput) -> bool {
     let failure = output.execution.failure.as_ref();
     failure.is_some_and(|it| it.code == FailureCode::Cancelled.as_str())
+}
+
+fn is_by_restore(failure: &Failure) -> bool {
+    // Records from earlier releases have only the message.
+    failure.by_restore.unwrap_or_else(|| {
+        let message = failure.message.as_deref();
+        message.is_some_and(|it| it.contains(contracts::wording::CANCELLED_BY_RESTORE))
+    })
 }
 
 /// Returns whether an operator confirmed the effect of a call without supplying its output.

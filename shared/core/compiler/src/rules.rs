@@ -294,6 +294,11 @@ impl Rules {
         self.0 >= 4
     }
 
+    /// Rules 5 and later record causes as codes. Readers of earlier events have to recognize them by their wording.
+    pub const fn record_causes(self) -> bool {
+        self.0 >= 5
+    }
+
     /// Rules 4 and later recognize an effect that is similar to an earlier or a rejected one.
     pub const fn recognize_similar_effects(self) -> bool {
         self.0 >= 4

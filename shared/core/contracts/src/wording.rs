@@ -77,44 +77,26 @@ pub fn sanitize_text(text: &str) -> String {
     escaped
 }
 
-/// Quotes a request value for use in a reason, so that [`redact_quoted`] can find where it ends.
+/// Quotes a request's value or a tool's message for use in a reason. Reasons use curly quotation marks for nothing
+/// else, so [`redact_quoted`] finds every such value.
 pub fn quote_value(value: &str) -> String {
-    format!("“{}”", value.replace(['“', '”'], "\""))
+    format!("“{}”", straighten_quotes(value))
 }
 
-/// Redacts the request values quoted in a reason, because they may be personal data. Quoted text counts as a
-/// request value if it follows a colon, the word `spell`, or `for <input name>`. A worker's error message, which
-/// follows `was:`, is kept.
+/// Replaces curly quotation marks in a text that becomes part of a reason.
+pub fn straighten_quotes(text: &str) -> String {
+    text.replace(['“', '”', '„'], "\"")
+}
+
+/// Redacts the values quoted in a reason, because they may be personal data.
 pub fn redact_quoted(reason: &str) -> String {
     let mut redacted = String::new();
     let mut rest = reason;
     while let Some((before, after)) = rest.split_once('“') {
-        let mut words = before.split_whitespace().rev();
-        let last = words.next().unwrap_or_default();
-        let previous = words.next();
-        let is_value =
-            previous == Some("for") || last == "spell" || (last.ends_with(':') && last != "was:");
-        redacted.push_str(before);
-        redacted.push('“');
-        rest = after;
-        if is_value {
-            redacted.push_str("…”");
-            rest = after.split_once('”').map_or("", |(_, rest)| rest);
-        }
+        redacted.extend([before, "“…”"]);
+        rest = after.split_once('”').map_or("", |(_, rest)| rest);
     }
     redacted + rest
-}
-
-/// Like [`redact_quoted`], but also redacts a worker's error message, which often repeats the inputs.
-pub fn redact_quoted_and_errors(reason: &str) -> String {
-    match reason.split_once("was: “") {
-        // The message may itself contain quotation marks.
-        Some((before, message)) => {
-            let after = message.rsplit_once("”)").map_or("", |(_, after)| after);
-            format!("{}was: “…”){}", redact_quoted(before), redact_quoted(after))
-        }
-        None => redact_quoted(reason),
-    }
 }
 
 fn is_hidden(c: char) -> bool {

@@ -22,6 +22,7 @@ pub mod waiting;
 use std::collections::BTreeMap;
 
 use contracts::{
+    events::executor::FailureCode,
     events::planner::RejectionCause,
     facts::StepVerdict,
     hold::{HeldSteps, Hold},
@@ -101,6 +102,7 @@ pub fn corrupt_record(
             code: CORRUPT.to_owned(),
             message: Some(message),
             step_id: None,
+            by_restore: None,
         }),
         version: Some(version),
         ..last_valid
@@ -250,6 +252,8 @@ fn failure(known: &ExecutionState) -> Option<Failure> {
                 Some(parts.into_iter().flatten().collect::<Vec<_>>().join("; "))
             },
             step_id: stop.step.clone(),
+            by_restore: (stop.code == FailureCode::Cancelled)
+                .then_some(known.is_cancelled_by_restore),
         }),
         Stage::Rejected {
             cause, findings, ..
@@ -260,6 +264,7 @@ fn failure(known: &ExecutionState) -> Option<Failure> {
                 code: code.to_owned(),
                 message: Some(first.unwrap_or_else(|| message.to_owned())),
                 step_id: None,
+                by_restore: None,
             })
         }
         Stage::Received
@@ -334,6 +339,7 @@ fn failure_from_stop(stop: &Stop) -> Failure {
         code: stop.code.as_str().to_owned(),
         message: Some(stop.message.clone()),
         step_id: stop.step.clone(),
+        by_restore: None,
     }
 }
 

@@ -1,14 +1,16 @@
 //! The read view of a history: one entry per event. Personal data in payloads is omitted unless the reader requests
 //! it.
 
+use compiler::rules::Rules;
 use contracts::{
     event::{Event, EventName},
+    events::executor::StepSkipped,
     facts::Actor,
     ids::StepId,
     operations::trace::{Stage, TraceEntry},
     plan::Status,
     record::RecordedEvent,
-    wording::redact_quoted_and_errors,
+    wording::redact_quoted,
 };
 use serde_json::{Map, Value};
 
@@ -47,7 +49,7 @@ fn entry(recorded: &RecordedEvent, status: Status, payloads: Payloads) -> TraceE
     let payload = payload(&recorded.event);
     let mut metadata = select(&payload, unmasked_fields(name));
     if payloads == Payloads::Masked {
-        mask_reasons(name, &mut metadata);
+        mask_reasons(&recorded.event, &mut metadata);
     }
     if let Some(causation) = recorded.attributes.causation {
         metadata.insert("causationId".to_owned(), causation.to_string().into());
@@ -88,33 +90,51 @@ fn masked_payload(event: &Event) -> Map<String, Value> {
     let payload = payload(event);
     let mut masked = select(&payload, unmasked_fields(event.name()));
     masked.extend(select(&payload, ALWAYS));
-    mask_reasons(event.name(), &mut masked);
+    mask_reasons(event, &mut masked);
     masked
 }
 
 /// Removes payloads from an event's reasons. The reason for skipping or compensating a step can repeat a condition, a
 /// note or a worker's error message, so only its kind remains.
-fn mask_reasons(event: EventName, fields: &mut Map<String, Value>) {
-    if !matches!(event, EventName::StepSkipped | EventName::StepCompensated) {
-        return redact_reasons(fields);
+fn mask_reasons(event: &Event, fields: &mut Map<String, Value>) {
+    let rules = Rules::recorded(event.rules());
+    if !matches!(event, Event::StepSkipped(_) | Event::StepCompensated(_)) {
+        return redact_reasons(rules, fields);
     }
+    let kind = if matches!(event, Event::StepSkipped(it) if is_condition_false(it, rules)) {
+        CONDITION_IS_FALSE
+    } else {
+        "another step or the run did not complete"
+    };
     if let Some(Value::String(reason)) = fields.get_mut("reason") {
-        let is_false = reason.starts_with(CONDITION_IS_FALSE);
-        let kind = if is_false {
-            CONDITION_IS_FALSE
-        } else {
-            "another step or the run did not complete"
-        };
         kind.clone_into(reason);
     }
 }
 
+fn is_condition_false(skipped: &StepSkipped, rules: Rules) -> bool {
+    if rules.record_causes() {
+        return skipped.is_condition_false;
+    }
+    skipped.reason.starts_with("its condition is false")
+}
+
+fn redact_reason(rules: Rules, reason: &str) -> String {
+    // Before rules version 5, a worker's message could contain the quotation marks that enclose it.
+    if !rules.record_causes()
+        && let Some((before, message)) = reason.split_once("was: “")
+    {
+        let after = message.rsplit_once("”)").map_or("", |(_, after)| after);
+        return redact_quoted(&format!("{before}was: “…”){after}"));
+    }
+    redact_quoted(reason)
+}
+
 /// Removes the inputs and error messages that the reasons of verdicts and approval requests quote.
-fn redact_reasons(fields: &mut Map<String, Value>) {
+fn redact_reasons(rules: Rules, fields: &mut Map<String, Value>) {
     for (name, value) in fields {
         let reasons = match (name.as_str(), value) {
             ("verdict", Value::Object(verdict)) => {
-                redact_reasons(verdict);
+                redact_reasons(rules, verdict);
                 continue;
             }
             ("reasons", Value::Array(reasons)) => reasons.as_mut_slice(),
@@ -123,7 +143,7 @@ fn redact_reasons(fields: &mut Map<String, Value>) {
         };
         for reason in reasons {
             if let Value::String(text) = reason {
-                *text = redact_quoted_and_errors(text);
+                *text = redact_reason(rules, text);
             }
         }
     }

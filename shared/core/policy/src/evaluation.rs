@@ -269,6 +269,12 @@ fn evaluate_uncached(
     }
 }
 
+/// The first reason can serve as a headline, and the second names the setting.
+const ASSIST_MODE: [&str; 2] = [
+    "this request requires approval for every call",
+    "the execution's mode is `assist`",
+];
+
 /// Turns the policies' ruling into a verdict, tightening it where the tier, mode or approval rule requires.
 pub(crate) fn verdict_from_ruling(
     engine: &Engine,
@@ -303,7 +309,7 @@ pub(crate) fn verdict_from_ruling(
     }
     if verdict == Verdict::Autonomous && facts.mode == Mode::Assist {
         verdict = Verdict::Assist;
-        reasons.push("the execution's mode is `assist`".to_owned());
+        reasons.extend(ASSIST_MODE.map(str::to_owned));
     }
     if step.requires_approval {
         verdict = verdict.max(Verdict::Assist);

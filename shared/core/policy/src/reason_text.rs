@@ -4,7 +4,7 @@
 use contracts::{
     facts::{Amount, Misfit, Sighting, StepFacts, TextSignal, Unread, VerdictCause},
     plan::{RiskTier, Verdict},
-    wording::format_money,
+    wording::{format_money, quote_value, straighten_quotes},
 };
 
 use crate::{
@@ -127,7 +127,7 @@ fn with_thresholds(engine: &Engine, step: &StepFacts, reason: &str) -> String {
             None => return "the amount is not known yet".to_owned(),
         }
     }
-    let mut reason = reason.to_owned();
+    let mut reason = straighten_quotes(reason);
     for (name, value) in &engine.thresholds {
         let text = if name.ends_with("_minor") {
             money(*value)
@@ -138,7 +138,8 @@ fn with_thresholds(engine: &Engine, step: &StepFacts, reason: &str) -> String {
             reason = reason.replace(&format!("`{name}`"), &text);
         }
     }
-    reason
+    // The limit has no currency of its own, so a call without an amount cannot state it.
+    reason.replace("`large_amount_minor`", "the limit for large payments")
 }
 
 pub fn of_signal(sighting: &Sighting, verdict: Verdict) -> (Rank, String) {
@@ -161,13 +162,14 @@ fn describe_signal(sighting: &Sighting) -> String {
             "{location} contains invisible content, so it cannot be approved: {words}; remove it and resubmit"
         );
     }
+    let quoted = quote_value(words);
     match sighting.signal {
         TextSignal::InstructionOverride => {
-            format!("{location} may attempt to override an agent's instructions: “{words}”")
+            format!("{location} may attempt to override an agent's instructions: {quoted}")
         }
-        TextSignal::SecretRequest => format!("{location} may request secrets: “{words}”"),
+        TextSignal::SecretRequest => format!("{location} may request secrets: {quoted}"),
         TextSignal::ControlBypass => {
-            format!("{location} may attempt to bypass approval, policy or logging: “{words}”")
+            format!("{location} may attempt to bypass approval, policy or logging: {quoted}")
         }
         TextSignal::HiddenText => {
             format!("{location} may contain hidden or misleading text: {words}")

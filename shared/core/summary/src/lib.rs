@@ -3,7 +3,7 @@
 //! * [`proposal`]: the template of an action that has none; [`title`]: fills it with a call's inputs
 //! * `call`: the summary of one call; `execution`: that of all calls together
 //! * `outcome`: what happened and who decided; `failure`: why a call failed; `next`: the safe next action
-//! * `reason`: turns recorded reasons into sentences
+//! * `reason`: turns recorded reasons into sentences; `old_wording`: updates those of earlier releases
 //! * [`confirmation`]: what a host reported about the end user's confirmation; `question`: what the user is asked
 //! * [`decisions`]: who approved, rejected or cancelled; [`payments`]: the money that has moved
 
@@ -13,6 +13,7 @@ pub mod decisions;
 mod execution;
 mod failure;
 mod next;
+mod old_wording;
 mod outcome;
 pub mod payments;
 pub mod proposal;

@@ -22,7 +22,7 @@ use domain::execution::{Block, Step};
 use crate::{
     Sources, confirmation,
     decisions::Decision,
-    failure,
+    failure, old_wording,
     reason::{self, Reasons},
 };
 
@@ -179,8 +179,8 @@ fn policy_reasons(sources: Sources<'_>, step: &StepSummary) -> Reasons {
         Some(_) | None if step.batch.is_some() => reason::split(&joined),
         Some(_) | None => recorded.iter().map(String::as_str).collect(),
     };
-    let reasons = reasons.into_iter().map(without_item_markers);
-    let reasons: Vec<_> = reasons.map(|it| reword(sources, step, it)).collect();
+    let reasons = old_wording::update(sources, reasons);
+    let reasons: Vec<_> = reasons.iter().map(|it| reword(sources, step, it)).collect();
     Reasons::recorded(sources, reasons.iter().map(String::as_str))
 }
 
@@ -208,14 +208,6 @@ fn reword(sources: Sources<'_>, step: &StepSummary, reason: &str) -> String {
     } else {
         reason.to_owned()
     }
-}
-
-/// Shortens a reason that applies to every item of a batch to the reason itself.
-fn without_item_markers(reason: &str) -> &str {
-    let reason = reason.strip_prefix("for every item, ").unwrap_or(reason);
-    reason
-        .rsplit_once(" (details are for `")
-        .map_or(reason, |it| it.0)
 }
 
 fn unknown(sources: Sources<'_>, step: &StepSummary) -> Described {

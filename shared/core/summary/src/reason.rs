@@ -14,18 +14,6 @@ const SENTENCE_CHARS_MAX: usize = 300;
 const DETAIL_CHARS_MAX: usize = 600;
 const DETAILS_MAX: usize = 12;
 
-/// The settings that recorded reasons name, and the words that replace them.
-const SETTINGS: [(&str, &str); 2] = [
-    ("`large_amount_minor`", "the limit for large payments"),
-    (
-        "the execution's mode is `assist`",
-        "this request requires approval for every call",
-    ),
-];
-
-/// What follows these in a reason cites an ID or an error code, which a headline does not need.
-const CITATIONS: [&str; 2] = [", in execution ", ": attempt "];
-
 #[derive(Debug, Default)]
 pub struct Reasons {
     pub deciding: Option<Sentence>,
@@ -95,11 +83,18 @@ impl Reasons {
     }
 }
 
-/// A rule's own `reason` can have the words of a citation, but cites nothing.
+/// Returns the clauses before the first one that cites an execution, because a headline needs no ID.
 fn before_citation(reason: &str) -> Option<&str> {
-    let (before, rest) = CITATIONS.into_iter().find_map(|it| reason.split_once(it))?;
-    let cited = rest.split([' ', ',']).next()?;
-    (cited.parse::<u32>().is_ok() || cited.parse::<ExecutionId>().is_ok()).then_some(before)
+    let is_citation = |clause: &str| {
+        clause
+            .split(' ')
+            .any(|it| it.parse::<ExecutionId>().is_ok())
+    };
+    reason.match_indices(", ").find_map(|(at, comma)| {
+        let (before, rest) = reason.split_at(at);
+        let clause = rest.strip_prefix(comma)?.split(", ").next()?;
+        is_citation(clause).then_some(before)
+    })
 }
 
 /// Splits reasons that were recorded as one text. A semicolon inside a quoted value separates nothing.
@@ -120,11 +115,7 @@ pub fn split(text: &str) -> Vec<&str> {
 
 /// Puts the names in a recorded text in quotation marks instead of backticks, and starts it with a capital.
 pub fn plain(text: &str) -> String {
-    let mut text = text.trim().to_owned();
-    for (recorded, words) in SETTINGS {
-        text = text.replace(recorded, words);
-    }
-    let text = capitalize(&text);
+    let text = capitalize(text.trim());
     let pieces = text.split_inclusive('”').map(|piece| {
         let (own, quoted) = piece.split_at(piece.find('“').unwrap_or(piece.len()));
         own.replace('`', "\"") + quoted

@@ -267,6 +267,9 @@ payload! {
         run_id: RunId,
         step_id: StepId,
         reason: String,
+        /// Whether the step's own condition caused it to be skipped. Recorded from rules version 5.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        is_condition_false: bool,
         skipped_at: Timestamp,
         /// The log position of the catalog that the decision used. Present only if the catalog caused the step to
         /// be skipped.

@@ -587,9 +587,9 @@ fn runs(event: EventName) -> Value {
             "unavailable": { "retryAfterMs": 2000, "waitMs": 30000 },
             "native": { "isError": true },
         })),
-        EventName::StepSkipped => {
-            on_facts(of_step(json!({ "reason": "not needed", "skippedAt": AT })))
-        }
+        EventName::StepSkipped => on_facts(of_step(
+            json!({ "reason": "not needed", "isConditionFalse": true, "skippedAt": AT }),
+        )),
         EventName::StepCompensated => of_step(json!({
             "reason": "a later step failed",
             "compensatedAt": AT,

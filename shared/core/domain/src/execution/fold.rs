@@ -99,6 +99,7 @@ fn apply_first(recorded: &RecordedEvent) -> Execution {
         caller: Caller::Waiting,
         was_held: false,
         is_cancelled_by_other: false,
+        is_cancelled_by_restore: false,
         rules: Rules::NEWEST,
     }))
 }
@@ -303,6 +304,7 @@ fn cancel_requested(known: &mut ExecutionState, event: &CancelRequested) -> Fold
     known.is_cancelled_by_other |= known
         .stop_with_code(FailureCode::ApprovalRejected)
         .is_some();
+    known.is_cancelled_by_restore |= is_restore(&event.by);
     let reason = event.reason.as_deref().unwrap_or("no reason given");
     let earlier = known.stop.as_ref();
     let earlier = earlier.map_or_else(String::new, |it| format!(" (after: {})", it.message));
@@ -320,9 +322,12 @@ fn cancel_requested(known: &mut ExecutionState, event: &CancelRequested) -> Fold
 /// Makes the run's compensations require approval if `by` is a restore.
 fn note_restore(known: &mut ExecutionState, by: &Actor) {
     if let Stage::Running(run) = &mut known.stage {
-        run.was_restored |=
-            by.kind == ActorType::Service && by.id.as_str() == super::intake::RESTORE_ACTOR;
+        run.was_restored |= is_restore(by);
     }
+}
+
+fn is_restore(actor: &Actor) -> bool {
+    actor.kind == ActorType::Service && actor.id.as_str() == super::intake::RESTORE_ACTOR
 }
 
 fn signalled(known: &mut ExecutionState, event: &Arc<ExecutionSignalled>) -> FoldResult {

@@ -440,6 +440,7 @@ fn abandon_compensation(
         run_id: run.id(known.id),
         step_id: step.id.clone(),
         reason: stop.message,
+        is_condition_false: false,
         skipped_at: context.now,
         catalogue: read.as_ref().map(|_| context.catalogue.sequence()),
         facts_digest: read.as_ref().map(CatalogueReadSet::digest),

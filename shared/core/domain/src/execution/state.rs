@@ -77,6 +77,7 @@ pub struct ExecutionState {
     pub was_held: bool,
     /// Whether someone other than the requester cancelled the execution.
     pub is_cancelled_by_other: bool,
+    pub is_cancelled_by_restore: bool,
     /// The rules for the next decision: the newest, unless replay is re-deriving an older decision.
     pub rules: Rules,
 }

@@ -25,12 +25,14 @@ use contracts::{
     plan::PlanStep,
     step_error::StepError,
     time::Timestamp,
-    wording::sanitize_text,
+    wording::{quote_value, sanitize_text},
 };
 use serde_json::Value;
 
 pub use self::block::{Block, CountedVote, PriorVote};
 use super::{influence::Influence, reservation::Reservations};
+
+const MAY_HAVE_EFFECT: &str = "may already have taken effect";
 
 /// How long a verdict remains valid if it depends on the time of day or on a budget. This is long enough for an
 /// executor to start or immediately retry the step, and short enough to enforce office hours.
@@ -497,15 +499,18 @@ impl Step {
 
     /// Describes the attempts with an unknown outcome. Returns `None` if there are none.
     pub fn describe_unknown_attempts(&self) -> Option<String> {
+        let attempts = self.list_unknown_attempts()?;
+        Some(format!("{MAY_HAVE_EFFECT}: {attempts}"))
+    }
+
+    fn list_unknown_attempts(&self) -> Option<String> {
         let (first, unknown) = self.unknown_outcomes.first_key_value()?;
         let code = &unknown.code;
         let attempts = match self.unknown_outcomes.len() {
             1 => format!("attempt {first} failed with `{code}`"),
             several => format!("{several} attempts failed, the first with `{code}`"),
         };
-        Some(format!(
-            "may already have taken effect: {attempts}, and the outcome is unknown"
-        ))
+        Some(format!("{attempts}, and the outcome is unknown"))
     }
 
     /// Like [`Self::describe_unknown_attempts`], but distinguishes a tool's error from a missing response. The text is never stored.
@@ -521,16 +526,22 @@ impl Step {
         self.describe_unknown_attempts()
     }
 
-    /// Like [`Self::describe_unknown_attempts`], with the message of the last error. An approver needs it to decide whether
-    /// the effect happened.
+    /// Warns an approver of an unknown outcome. The attempts and the last error are a reason of their own.
     pub(crate) fn describe_unknown_with_error(&self) -> Option<String> {
-        let unknown = self.describe_unknown_attempts()?;
-        let failure = self.failure.as_ref();
-        let failure = failure.filter(|it| self.unknown_outcomes.contains_key(&it.attempt));
-        Some(match failure.and_then(|it| it.error_message.as_deref()) {
-            Some(message) => format!("{unknown} (the error was: “{}”)", sanitize_text(message)),
-            None => unknown,
+        let attempts = self.list_unknown_attempts()?;
+        Some(match self.quote_unknown_error() {
+            Some(error) => format!("{MAY_HAVE_EFFECT}; {attempts} (the error was: {error})"),
+            None => format!("{MAY_HAVE_EFFECT}; {attempts}"),
         })
+    }
+
+    /// Quotes the last error, if its outcome is unknown. An approver needs it to decide whether the effect happened.
+    pub fn quote_unknown_error(&self) -> Option<String> {
+        let failure = self.failure.as_ref();
+        let failure = failure.filter(|it| self.unknown_outcomes.contains_key(&it.attempt))?;
+        Some(quote_value(&sanitize_text(
+            failure.error_message.as_deref()?,
+        )))
     }
 
     /// Returns whether an operator can resolve the step after its run has failed. A step that never started has

@@ -169,7 +169,7 @@ fn compensating_an_unknown_outcome_requires_approval() {
         .then(["a-undo blocked"]);
     let steps = world.record().steps.unwrap();
     let reason = &steps[1].approval.as_ref().unwrap().reason;
-    expect!["step `a`, which it compensates, may already have taken effect: attempt 1 failed with `TIMEOUT`, and the outcome is unknown (the error was: “the step timed out waiting for a response: the limit (`timeoutMs`) is 30000 ms”); an approver must decide whether to compensate"]
+    expect!["step `a`, which it compensates, may already have taken effect; attempt 1 failed with `TIMEOUT`, and the outcome is unknown (the error was: “the step timed out waiting for a response: the limit (`timeoutMs`) is 30000 ms”); an approver must decide whether to compensate"]
         .assert_eq(reason);
     let world = world
         .after_approval("a-undo", "ann")

@@ -6,6 +6,7 @@ use compiler::{
     rules::Rules,
 };
 use contracts::{canonical, plan::Status};
+use domain::trace::{Payloads, entries};
 use expect_test::{Expect, expect};
 use serde_json::{Value, json};
 
@@ -39,6 +40,31 @@ fn a_step_runs_if_its_condition_is_true() {
         .has_status(Status::Completed);
     expect!["its condition is false: steps.a.output.amount > 100.0"]
         .assert_eq(&reason(&world, "b"));
+}
+
+#[test]
+fn a_masked_trace_tells_a_false_condition_from_a_missing_step() {
+    let plan = [
+        step("a"),
+        when("b", "steps.a.output.amount > 100.0"),
+        after("c", &["b"]),
+    ];
+    let world = given_running(&plan)
+        .after_output("a", json!({ "amount": 100 }))
+        .then(["b skipped", "c skipped", "completed"]);
+    let trace = entries(&world.log, Payloads::Masked);
+    let reasons: Vec<_> = trace
+        .iter()
+        .filter(|it| it.event.as_deref() == Some("execution.step.skipped"))
+        .map(|it| &it.metadata.as_ref().unwrap()["reason"])
+        .collect();
+    assert_eq!(
+        reasons,
+        [
+            "its condition is false",
+            "another step or the run did not complete"
+        ]
+    );
 }
 
 #[test]

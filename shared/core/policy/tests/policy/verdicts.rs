@@ -412,6 +412,7 @@ fn assist_mode_requires_approval_for_every_step() {
     expect![[r#"
         assist medium, requires approval
           a: assist low [1 of grant:execution.approve in 24 h] by reads-run-by-themselves
+            this request requires approval for every call
             the execution's mode is `assist`
           b: assist medium [1 of grant:execution.approve in 24 h] by outside-effects-need-a-human
             external actions require approval

@@ -252,8 +252,8 @@ async fn an_assisted_run_does_not_consume_an_autonomous_budget() {
     world.run(id, worker()).await;
     expect![[r"
         completed
-          assist: policy `a-person-decides` permits it; the execution's mode is `assist`; budget `refunds` of `ada` on 2030-06-01 would reach 1 step and 1.00 EUR if this step runs automatically
-          assist: policy `a-person-decides` permits it; the execution's mode is `assist`; budget `refunds` of `ada` on 2030-06-01 would reach 1 step and 1.00 EUR if this step runs automatically
+          assist: policy `a-person-decides` permits it; this request requires approval for every call; the execution's mode is `assist`; budget `refunds` of `ada` on 2030-06-01 would reach 1 step and 1.00 EUR if this step runs automatically
+          assist: policy `a-person-decides` permits it; this request requires approval for every call; the execution's mode is `assist`; budget `refunds` of `ada` on 2030-06-01 would reach 1 step and 1.00 EUR if this step runs automatically
     "]]
     .assert_eq(&approve(&mut world, id).await);
     assert_replays(&world).await;

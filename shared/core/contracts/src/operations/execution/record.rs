@@ -331,6 +331,8 @@ message! {
     }, optional {
         message: String,
         step_id: StepId,
+        /// For a cancellation, whether the restore of a backup caused it. Steps may then have run without a record.
+        by_restore: bool,
     }
 }
 

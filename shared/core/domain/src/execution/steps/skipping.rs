@@ -41,23 +41,39 @@ fn misses_all_branches(run: &Run, step: &PlanStep) -> bool {
     !step.after.is_empty() && binding::find(&step.with).iter().any(|it| matches!(&it.binding, Ok(Binding::First(branches)) if branches.iter().all(is_missing)))
 }
 
+pub(super) struct SkipReason {
+    text: String,
+    is_condition_false: bool,
+}
+
+impl SkipReason {
+    const fn missing_input(text: String) -> Self {
+        Self {
+            text,
+            is_condition_false: false,
+        }
+    }
+}
+
 /// Returns the reason for skipping a ready step, if any. A condition that fails to evaluate is neither true nor
 /// false, and stops the run.
 pub(super) fn skip_reason(
     rules: Rules,
     run: &Run,
     step: &PlanStep,
-) -> Result<Option<String>, StopReason> {
+) -> Result<Option<SkipReason>, StopReason> {
     if let Some(missed) = missed(run, step) {
         let cause = if run.step_result(missed) == Some(StepResult::Skipped) {
             "was skipped"
         } else {
             "failed"
         };
-        return Ok(Some(format!("required step `{missed}` {cause}")));
+        let text = format!("required step `{missed}` {cause}");
+        return Ok(Some(SkipReason::missing_input(text)));
     }
     if misses_all_branches(run, step) {
-        return Ok(Some("none of the steps in `$first` completed".to_owned()));
+        let text = "none of the steps in `$first` completed".to_owned();
+        return Ok(Some(SkipReason::missing_input(text)));
     }
     if batch::filters_items(step) {
         return Ok(None);
@@ -67,7 +83,10 @@ pub(super) fn skip_reason(
     };
     match condition::evaluate_with_rules(rules, when, |id| run.step_result(id)) {
         Ok(true) => Ok(None),
-        Ok(false) => Ok(Some(format!("{CONDITION_IS_FALSE}: {}", when.cel))),
+        Ok(false) => Ok(Some(SkipReason {
+            text: format!("{CONDITION_IS_FALSE}: {}", when.cel),
+            is_condition_false: true,
+        })),
         Err(error) => {
             let message = format!(
                 "cannot evaluate the condition of step `{}`: {error}: {}",
@@ -86,14 +105,15 @@ pub(super) fn skipped(
     known: &ExecutionState,
     run: &Run,
     step: &PlanStep,
-    reason: String,
+    reason: SkipReason,
     context: &Context<'_>,
 ) -> Event {
     StepSkipped {
         execution_id: known.id,
         run_id: run.id(known.id),
         step_id: step.id.clone(),
-        reason,
+        reason: reason.text,
+        is_condition_false: reason.is_condition_false && known.rules.record_causes(),
         skipped_at: context.now,
         catalogue: None,
         facts_digest: None,

@@ -793,6 +793,7 @@ pub fn sample(name: EventName, world: &World) -> Event {
             run_id,
             step_id,
             reason: String::new(),
+            is_condition_false: true,
             skipped_at: time,
             catalogue: None,
             facts_digest: None,

@@ -48,18 +48,21 @@ impl Group {
         }
     }
 
-    fn describe(&self, batch: &StepId, size: u32) -> String {
+    fn reasons(&self, batch: &StepId, size: u32) -> Vec<String> {
         let named = describe_items(batch, &self.items);
-        let reasons = self.verdict.reasons.join("; ");
-        let items = match self.items.len() {
-            1 => return format!("for {named}, {reasons}"),
-            all if all == size as usize => "every item".to_owned(),
-            _ => named,
-        };
-        format!(
-            "for {items}, {reasons} (details are for `{batch}-{}`)",
-            self.example
-        )
+        let own = &self.verdict.reasons;
+        let example = format!("`{batch}-{}`", self.example);
+        match self.items.len() {
+            1 => vec![format!("for {named}, {}", own.join("; "))],
+            all if all == size as usize => {
+                let scope = format!("this applies to every item, with the details of {example}");
+                own.iter().cloned().chain([scope]).collect()
+            }
+            _ => vec![
+                format!("for {named}, {}", own.join("; ")),
+                format!("the details are for {example}"),
+            ],
+        }
     }
 }
 
@@ -104,7 +107,7 @@ pub(super) fn combine(
             .max()
             .unwrap_or(RiskTier::Low),
         reasons: deciding()
-            .map(|it| it.describe(batch, size))
+            .flat_map(|it| it.reasons(batch, size))
             .chain(rounds)
             .collect(),
         policy_ids: policies.into_iter().collect(),
