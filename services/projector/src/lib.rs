@@ -20,7 +20,7 @@
 //! * [`ownership`], [`payload_access`]: which executions and payloads a caller can see
 //! * `secrets`: loads the secrets that views mask
 //! * [`limiter`]: concurrency limits; `mutex`: locks that ignore poisoning
-//! * [`workers`]: whether a worker is connected for a skill
+//! * [`workers`]: whether a worker is connected for a skill; `runners`: the check-ins of a project's runners
 //! * `external_planners`: whether an external planner is connected
 //! * [`api`], [`query`], [`log`], [`query_response`]: HTTP queries; `query_context`: their shared state
 //! * [`console`]: the web console's files
@@ -53,6 +53,7 @@ pub mod query;
 mod query_context;
 pub mod query_response;
 pub mod read_position;
+mod runners;
 mod search_index;
 mod search_terms;
 mod secrets;
@@ -155,7 +156,7 @@ pub async fn start(host: Arc<Host>, config: Config) -> anyhow::Result<Work> {
         let host = Arc::clone(&host);
         async move { feeds.progress.receive(&host).await }
     };
-    let api = Api {
+    let api = Arc::new(Api {
         authenticator: Arc::clone(&authenticator),
         host: Arc::clone(&host),
         reader,
@@ -164,11 +165,12 @@ pub async fn start(host: Arc<Host>, config: Config) -> anyhow::Result<Work> {
         search_index,
         engines: Engines::default(),
         workers: Workers::default(),
+        runners: runners::Runners::default(),
         signer,
         eraser_status,
         limiter: QueryLimiter::new(api::QUERY_LIMITS),
-    };
-    let routes = api::routes(Arc::new(api));
+    });
+    let routes = api::routes(Arc::clone(&api));
     let browser_routes = console::routes::<::console::Files>()
         .merge(session::routes(Arc::clone(&authenticator), encryption));
     let browser_routes = instrument_routes(browser_routes, &host);
@@ -183,7 +185,7 @@ pub async fn start(host: Arc<Host>, config: Config) -> anyhow::Result<Work> {
         routes: routes.merge(browser_routes),
         task: tokio::spawn(async move {
             let archiving = async {
-                tokio::join!(archiving, progress);
+                tokio::join!(archiving, progress, runners::serve(api));
                 Ok(())
             };
             tokio::try_join!(projection.run(), over_nats, archiving)?;

@@ -8,8 +8,8 @@ use host::process::Host;
 
 use crate::{
     database::read::Reader, eraser::status::Status, feed::Feeds, limiter::QueryLimiter,
-    query::policy::engines::Engines, read_position::ReadPosition, search_index::SearchIndex,
-    workers::Workers,
+    query::policy::engines::Engines, read_position::ReadPosition, runners::Runners,
+    search_index::SearchIndex, workers::Workers,
 };
 
 /// The state shared by all queries.
@@ -22,6 +22,7 @@ pub struct Api {
     pub feeds: Arc<Feeds>,
     pub engines: Engines,
     pub workers: Workers,
+    pub runners: Runners,
     /// The signer of the log's checkpoints, if one is configured.
     pub signer: Option<CheckpointSigner>,
     pub eraser_status: Arc<Status>,

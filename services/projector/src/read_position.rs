@@ -145,6 +145,13 @@ impl ReadPosition {
         self.positions.borrow().clone()
     }
 
+    /// Waits without a limit until the read model has reached `wanted`. The projection keeps batching its writes.
+    pub async fn reached(&self, wanted: &Positions) {
+        let mut positions = self.positions.clone();
+        // It fails only once the projection has stopped.
+        let _ = positions.wait_for(|now| now.covers(wanted)).await;
+    }
+
     /// Returns true if the read model has already reached `wanted`.
     pub fn covers(&self, wanted: &Positions) -> bool {
         self.positions.borrow().covers(wanted)

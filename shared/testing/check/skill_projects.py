@@ -205,6 +205,38 @@ class Project(Check):
         self.dev = self.processes.start(command, self.log, cwd=self.root, env=self.env)
         self.prints("Press Ctrl-C to stop.")
         self.greets("Hi, world!")
+        self.edit("Hi, ", "Hey, ", prints="the edit is applied")
+        self.greets("Hey, world!")
+
+    def runner(self) -> None:
+        """Runs the functions of a control plane that knows the project only from `apply`."""
+        self.dev.terminate()
+        self.processes.wait(self.dev, 60)
+        command = ["controlplane", "up", "--data", "shared", "--project", "empty.yaml", "--listen", "127.0.0.1:0"]
+        (self.root / "empty.yaml").write_text("rules: []\n")
+        self.dev = self.processes.start(command, self.log, cwd=self.root, env=self.env)
+        self.prints("Press Ctrl-C to stop.")
+        self.env["CONTROL_PLANE_CONTEXT"] = str(self.root / "shared" / "context.json")
+        self.run(["controlplane", "apply", "--yes"])
+
+        file = self.directory / self.language.file
+        file.write_text(file.read_text().replace("Hey, ", "Altered, "))
+        log = self.root / "runner.log"
+        self.processes.start(["controlplane", "service", "runner"], log, cwd=self.root, env=self.env)
+        self.reports("`acme.shop` is not running: its code is not the applied one")
+        waiting = self.cli("intent", "submit", "Greet", "--playbook", "hello")["executionId"]
+        file.write_text(file.read_text().replace("Altered, ", "Hey, "))
+        expect("Hey, world!" in self.ended(waiting), "the altered code ran")
+
+        file.write_text(file.read_text().replace("Hey, ", "Howdy, "))
+        self.reports("`acme.shop` is running, but its code is not the applied one")
+        self.greets("Hey, world!")
+        self.run(["controlplane", "check"])
+        self.run(["controlplane", "apply", "--yes"])
+        self.greets("Howdy, world!")
+
+    def reports(self, text: str) -> None:
+        self.until(lambda: text in self.run(["controlplane", "status"]), f"`status` does not say: {text}")
 
 
 def check_language(binaries: Path, language: Language) -> bool:
@@ -212,7 +244,7 @@ def check_language(binaries: Path, language: Language) -> bool:
         project = Project(binaries, Path(root).resolve(), language)
         parts = [project.first_call, project.broken_code, project.exception, project.reload_during_payment]
         parts += [project.accepted_call, *([project.shared_store] if language is PYTHON else [])]
-        parts += [project.lowering_and_restart, project.hidden_default, project.project_file]
+        parts += [project.lowering_and_restart, project.hidden_default, project.project_file, project.runner]
         return run_parts([(f"{language.name}: {part.__name__}", part) for part in parts], project.processes)
 
 

@@ -16,11 +16,12 @@
 //! * [`requester`](mod@requester): who made a call; [`questions`]: requests for their input
 //! * [`path_bounds()`]: the folders that rules name for a call
 //! * [`requests`]: requests from the control plane that are not calls
-//! * [`markers`]: conditions that the control plane can query
+//! * [`markers`]: conditions that the control plane can query; `check_in`: the requests of a project's runner
 //! * [`link`]: the connection and its lossless shutdown
 //! * [`answers`]: the bounded reply cache
 
 mod answers;
+mod check_in;
 mod chunks;
 mod link;
 mod markers;
@@ -33,6 +34,7 @@ mod serve;
 mod waiting;
 pub mod wire;
 
+pub use check_in::{Access, CheckInError};
 pub use contracts::{canonical::decimal, events::executor::Unavailable, step_error::StepError};
 pub use link::{Tls, Unanswered};
 pub use markers::Markers;

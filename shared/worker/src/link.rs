@@ -161,14 +161,19 @@ impl Link {
     /// has processed all earlier messages, and after everything that it had already sent. A broker with an older
     /// configuration denies the request, which gives the same guarantee.
     pub async fn flush(&self) -> Result<(), Unanswered> {
+        self.ask().await.map(drop)
+    }
+
+    /// Returns the broker's response to [`QUESTION`], unless it has refused to give one.
+    pub async fn ask(&self) -> Result<Option<Bytes>, Unanswered> {
         let mut denials = self.refused.lock().await;
         denials.mark_unchanged();
         let request = Request::new().payload(Bytes::new()).timeout(None);
         let responded = async {
             tokio::select! {
                 // A "no responders" error from the broker also counts as a response.
-                _ = self.client.send_request(QUESTION, request) => {}
-                _ = denials.changed() => {}
+                response = self.client.send_request(QUESTION, request) => response.ok().map(|it| it.payload),
+                _ = denials.changed() => None,
             }
         };
         Ok(timeout(ANSWERED_WITHIN, responded).await?)

@@ -106,14 +106,15 @@ impl Server {
     }
 
     /// Waits for the first successful connection, and warns about tools that have changed.
-    pub async fn wait_until_connected(&self) {
+    pub async fn wait_until_connected(&self, on_error: impl Fn(&OpenError)) {
         let Some(session) = self.sessions.initial() else {
             return;
         };
         let mut pause = RECONNECT_MIN;
         let connection = loop {
-            if let Ok(connection) = session.connection().await {
-                break connection;
+            match session.connection().await {
+                Ok(connection) => break connection,
+                Err(error) => on_error(&error),
             }
             sleep(pause).await;
             pause = (pause * 2).min(RECONNECT_MAX);

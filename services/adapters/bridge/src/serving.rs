@@ -2,13 +2,17 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    sync::Arc,
+    sync::{
+        Arc,
+        atomic::{AtomicUsize, Ordering},
+    },
     time::Duration,
 };
 
 use contracts::{
     connection::{self, BridgeCommand, BridgeReply, BridgeRequest},
     ids::{SkillKey, SkillVersion},
+    operations::health::{ToolState, ToolStatus},
     step_error::StepError,
     subject::changed_tool_token,
 };
@@ -23,7 +27,9 @@ use worker::{
 use crate::{
     accounts::Accounts,
     file::{BridgeFile, BridgeFileError, BridgedSkill, McpServer, McpTools, Tools},
-    http, mcp, path_guard,
+    http,
+    mcp::{self, open_error::OpenError},
+    path_guard,
     store::Store,
 };
 
@@ -64,6 +70,25 @@ impl ServedSkill {
 enum Tool {
     Mcp(mcp::Server),
     Http(http::Api),
+}
+
+/// Reports why the servers cannot be reached, until all of them have been.
+struct Startup<'a> {
+    /// The number of entry points that do not receive calls yet.
+    waiting: AtomicUsize,
+    report: &'a (dyn Fn(ToolStatus) + Sync),
+}
+
+impl Startup<'_> {
+    fn fail(&self, error: &OpenError) {
+        (self.report)(ToolStatus::because(ToolState::Failed, error.to_string()));
+    }
+
+    fn finish_one(&self) {
+        if self.waiting.fetch_sub(1, Ordering::Relaxed) == 1 {
+            (self.report)(ToolStatus::new(ToolState::Running));
+        }
+    }
 }
 
 impl Bridge {
@@ -131,6 +156,21 @@ impl Bridge {
         workspace: &str,
         stop: &CancellationToken,
     ) -> Result<(), ServeError> {
+        self.serve_and_report(worker, workspace, stop, &drop).await
+    }
+
+    /// Like [`Self::serve`], and passes the progress of the startup to `report`.
+    pub async fn serve_and_report(
+        self,
+        worker: &Worker,
+        workspace: &str,
+        stop: &CancellationToken,
+        report: &(dyn Fn(ToolStatus) + Sync),
+    ) -> Result<(), ServeError> {
+        let startup = Startup {
+            waiting: AtomicUsize::new(self.skills.len()),
+            report,
+        };
         let skills: Vec<_> = self
             .skills
             .into_iter()
@@ -145,6 +185,7 @@ impl Bridge {
                 workspace,
                 entry_point,
                 served,
+                &startup,
                 stop,
             ));
             for server in served.iter().filter_map(ServedSkill::server) {
@@ -167,6 +208,7 @@ async fn serve_entry_point(
     workspace: &str,
     entry_point: &str,
     served: &Arc<ServedSkills>,
+    startup: &Startup<'_>,
     stop: &CancellationToken,
 ) -> Result<(), ServeError> {
     let respond = |body| async move {
@@ -180,7 +222,14 @@ async fn serve_entry_point(
         respond,
         stop.cancelled(),
     );
-    let calls = serve_calls(worker, workspace, entry_point, Arc::clone(served), stop);
+    let calls = serve_calls(
+        worker,
+        workspace,
+        entry_point,
+        Arc::clone(served),
+        startup,
+        stop,
+    );
     tokio::try_join!(requests, calls).map(|_| ())
 }
 
@@ -189,13 +238,14 @@ async fn serve_calls(
     workspace: &str,
     entry_point: &str,
     served: Arc<ServedSkills>,
+    startup: &Startup<'_>,
     stop: &CancellationToken,
 ) -> Result<(), ServeError> {
     // Connect before subscribing. Steps fail if their tool is unreachable, but wait if there is no worker.
     for skill in served.iter() {
         if let Some(server) = skill.server()
             && stop
-                .run_until_cancelled(server.wait_until_connected())
+                .run_until_cancelled(server.wait_until_connected(|it| startup.fail(it)))
                 .await
                 .is_none()
         {
@@ -215,6 +265,7 @@ async fn serve_calls(
             response
         }
     };
+    startup.finish_one();
     worker
         .serve_responses(workspace, entry_point, handler, stop.cancelled())
         .await

@@ -53,6 +53,7 @@ pub async fn get(api: &Api, principal: &Principal, input: GetInput) -> Result<Ge
     Ok(GetOutput {
         services: services.collect(),
         external_planner_connected: planner,
+        runners: api.runners.of(&principal.workspace),
         position: Some(read),
     })
 }

@@ -19,7 +19,7 @@
 //! * [`caller`]: how a principal calls operations over NATS
 //! * [`confirmation`]: an end user's consent to a call, which can replace an approval
 //! * [`connection`]: a user's own account at a tool; [`requester`]: what a worker learns about its caller
-//! * [`question`]: a running tool's request for input
+//! * [`question`]: a running tool's request for input; [`runner`]: the process that runs a project's tools
 //! * [`size`], [`object`]: size limits for inputs, results and stored payloads
 //! * [`pointer`](mod@pointer): JSON Pointers; [`truncate`]: length limits for untrusted text
 //! * [`wording`]: helpers for user-facing text; [`masked`]: the placeholder for secrets; [`currency`]: ISO codes
@@ -62,6 +62,7 @@ pub mod requester;
 pub mod restore;
 pub mod retention;
 pub mod rule;
+pub mod runner;
 pub mod schedule;
 pub mod size;
 pub mod slack;

@@ -212,6 +212,10 @@ impl Api {
         }
     }
 
+    pub async fn current_principal(&self) -> Result<CurrentPrincipal, Failure> {
+        self.client.current_principal().await
+    }
+
     /// Returns the URL of a console page.
     pub fn console_url(&self, path: &str) -> String {
         format!("{}{path}", self.client.commands_url)

@@ -89,6 +89,12 @@ impl Failure {
         matches!(self, Self::Unreachable { .. }) || matches!(self.status(), Some(500..))
     }
 
+    /// Returns true if the same request may succeed later: a lost connection, a rate limit, or an unavailable service,
+    /// which an ingress reports as 502 or 504.
+    pub fn is_transient(&self) -> bool {
+        matches!(self, Self::Unreachable { .. }) || matches!(self.status(), Some(429 | 502..=504))
+    }
+
     /// Returns the HTTP status if the server rejected the request.
     pub fn status(&self) -> Option<u16> {
         let Self::Rejected(rejection) = self else {

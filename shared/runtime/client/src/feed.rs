@@ -225,7 +225,7 @@ impl<'a> Feed<'a> {
             None => self.api.open_feed(&self.path, last).await,
         };
         let mut response = match opened {
-            Err(failure) if self.has_connected && is_transient(&failure) => {
+            Err(failure) if self.has_connected && failure.is_transient() => {
                 return self.back_off().await;
             }
             opened => opened?,
@@ -292,11 +292,6 @@ impl<'a> Feed<'a> {
         }
         Ok(())
     }
-}
-
-/// Returns true if the failure is transient.
-fn is_transient(failure: &Failure) -> bool {
-    matches!(failure, Failure::Unreachable { .. }) || matches!(failure.status(), Some(429 | 503))
 }
 
 /// Parses one server-sent event block into its ID and item. A block without data can still have an ID, which

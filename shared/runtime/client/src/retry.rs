@@ -75,33 +75,65 @@ impl Api {
         limits: RetryLimits,
         on_retry: impl Fn(&Failure, Duration),
     ) -> Result<O, Failure> {
+        limits.retry(|| self.call(operation, input), on_retry).await
+    }
+}
+
+/// The delays between attempts, which double up to a maximum.
+pub struct Backoff(Duration);
+
+impl Default for Backoff {
+    fn default() -> Self {
+        Self(FIRST_DELAY)
+    }
+}
+
+impl Backoff {
+    pub fn next_delay(&mut self) -> Duration {
+        let delay = self.0;
+        self.0 = (delay * 2).min(DELAY_MAX);
+        delay
+    }
+
+    pub async fn wait(&mut self) {
+        sleep(self.next_delay()).await;
+    }
+}
+
+impl RetryLimits {
+    /// Repeats `attempt` after each transient error, within these limits.
+    pub async fn retry<T, A: Future<Output = Result<T, Failure>>>(
+        self,
+        attempt: impl Fn() -> A,
+        on_retry: impl Fn(&Failure, Duration),
+    ) -> Result<T, Failure> {
         let started = Instant::now();
-        let mut backoff = FIRST_DELAY;
+        let mut backoff = Backoff::default();
         loop {
-            let failure = match self.call(operation, input).await {
+            let failure = match attempt().await {
                 Ok(output) => return Ok(output),
                 Err(failure) => failure,
             };
-            let (limit, requested) = if let Failure::Rejected(rejection) = &failure
-                && matches!(rejection.status, 429 | 502..=504)
-            {
-                (limits.busy, rejection.retry_after)
-            } else if let Failure::Unreachable { source, .. } = &failure {
-                if source.is::<DroppedConnection>() {
-                    (limits.dropped, None)
-                } else {
-                    (limits.unreachable, None)
-                }
-            } else {
-                return Err(failure);
-            };
-            if started.elapsed() > limit {
+            if !failure.is_transient() || started.elapsed() > self.limit_for(&failure) {
                 return Err(failure);
             }
-            let delay = backoff.max(requested.unwrap_or_default());
+            let mut delay = backoff.next_delay();
+            if let Failure::Rejected(rejection) = &failure {
+                delay = delay.max(rejection.retry_after.unwrap_or_default());
+            }
             on_retry(&failure, delay);
             sleep(delay).await;
-            backoff = (backoff * 2).min(DELAY_MAX);
+        }
+    }
+
+    fn limit_for(self, failure: &Failure) -> Duration {
+        let Failure::Unreachable { source, .. } = failure else {
+            return self.busy;
+        };
+        if source.is::<DroppedConnection>() {
+            self.dropped
+        } else {
+            self.unreachable
         }
     }
 }

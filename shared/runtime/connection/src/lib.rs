@@ -5,8 +5,9 @@
 //! * [`Options`]: the address and credentials; [`Connection`]: the connection and its state
 //! * [`startup`], [`version`]: whether a broker is supported
 //! * [`request`], [`headers`]: request-reply; [`Unavailable`]: a request with an unknown outcome
-//! * [`call_error`]: why a request to the broker itself failed
+//! * [`call_error`]: why a request to the broker itself failed; [`access`]: the user's permissions
 
+pub mod access;
 pub mod call_error;
 pub mod headers;
 mod login;

@@ -44,12 +44,14 @@
 
 use std::collections::BTreeSet;
 
+pub use connection::access::covers;
 pub use contracts::caller::{CALLER_INBOX_PREFIX, caller_name, caller_subject};
 use contracts::{
     event::{EventName, Service},
     ids::{PrincipalId, WorkspaceId},
     operations::access::AccessKind,
     position::StreamId,
+    runner::{APPLIED_ROOT, CHECK_IN_ROOT},
     subject::{PROGRESS_ROOT, REPUBLISHED_ROOT, SKILL_ROOT},
 };
 
@@ -158,7 +160,8 @@ pub fn for_service(
         publish.push(CONNECTIONS_QUERY.to_owned());
     }
     if service == Service::Projector {
-        subscribe.push(format!("{PROGRESS_ROOT}.>"));
+        subscribe.extend([format!("{PROGRESS_ROOT}.>"), format!("{CHECK_IN_ROOT}.*")]);
+        publish.push(format!("{APPLIED_ROOT}.>"));
         // The projector reports each service's backlog to operators.
         publish.extend(consumer_info_subjects(streams));
     }
@@ -271,9 +274,9 @@ pub fn caller(workspace: &WorkspaceId, principal: &PrincipalId) -> Permissions {
     }
 }
 
-/// Returns the permissions of a worker: receive and respond to calls for its skills, report progress, and query its
-/// own user and account. The response to that query proves that the broker has received everything that the worker
-/// sent earlier.
+/// Returns the permissions of a worker: receive and respond to calls for its skills, report progress, check in as a
+/// runner, and query its own user and account. The response to that query proves that the broker has received
+/// everything that the worker sent earlier.
 pub fn worker<'a>(
     user: &str,
     workspace: &WorkspaceId,
@@ -286,18 +289,24 @@ pub fn worker<'a>(
     let progress = names
         .iter()
         .map(|name| format!("{PROGRESS_ROOT}.{workspace}.{name}"));
-    worker_of_subjects(user, skills.collect(), progress.collect())
+    worker_of_subjects(user, workspace, skills.collect(), progress.collect())
 }
 
 /// Like [`worker`], for every skill of a workspace, including skills that are installed later.
 pub fn workspace_worker(user: &str, workspace: &WorkspaceId) -> Permissions {
     let all = |root| vec![format!("{root}.{workspace}.>")];
-    worker_of_subjects(user, all(SKILL_ROOT), all(PROGRESS_ROOT))
+    worker_of_subjects(user, workspace, all(SKILL_ROOT), all(PROGRESS_ROOT))
 }
 
-fn worker_of_subjects(user: &str, skills: Vec<String>, progress: Vec<String>) -> Permissions {
+fn worker_of_subjects(
+    user: &str,
+    workspace: &WorkspaceId,
+    skills: Vec<String>,
+    progress: Vec<String>,
+) -> Permissions {
     let any_call = format!("{}.*.*", inbox_prefix(Service::Executor.as_str()));
     let mut publish = progress;
+    publish.push(format!("{CHECK_IN_ROOT}.{workspace}"));
     publish.push(ACCOUNT_QUERY.to_owned());
     publish.extend(
         skills
@@ -305,6 +314,7 @@ fn worker_of_subjects(user: &str, skills: Vec<String>, progress: Vec<String>) ->
             .map(|skill| skill_reply_subject(&any_call, skill)),
     );
     let mut subscribe = skills;
+    subscribe.push(format!("{APPLIED_ROOT}.{workspace}.>"));
     subscribe.push(format!("{}.>", inbox_prefix(user)));
     Permissions {
         publish,

@@ -1665,6 +1665,8 @@ export interface Actor {
 
 /** The reason an execution did not complete. */
 export interface Failure {
+  /** For a cancellation, whether the restore of a backup caused it. Steps may then have run without a record. */
+  byRestore?: boolean;
   /** The error code from `execution.failed`, or the cause of the plan's rejection. */
   code: string;
   message?: string;
@@ -2505,6 +2507,23 @@ export interface HealthGetInput {
   atLeast?: string;
 }
 
+export type ToolState = "starting" | "running" | "differs" | "failed" | "not_installed";
+
+export interface ToolStatus {
+  /** Why the tool is not running, or would not start again. */
+  reason?: string;
+  state: ToolState;
+}
+
+/** What a runner reports about itself. */
+export interface RunnerStatus {
+  host: string;
+  /** The absolute paths of the project (`.`), the home directory (`~`) and the credential store on that host. */
+  places: Record<string, string[]>;
+  /** The applied tools, by their name in the project file. */
+  tools: Record<string, ToolStatus>;
+}
+
 export type ServiceState = "running" | "away" | "unknown";
 
 export interface ServiceHealth {
@@ -2531,6 +2550,10 @@ export interface HealthGetOutput {
   externalPlannerConnected?: boolean;
   /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
   position?: string;
+  /**
+   * The runners of this workspace's project that have reported within the last 25 seconds. Omitted if that is unknown.
+   */
+  runners?: RunnerStatus[];
   services: ServiceHealth[];
 }
 

@@ -19,6 +19,11 @@ const CALLER_INBOX = '_INBOX_executor.';
 const START_WINDOW_MS = 1_000;
 const BUSY_WAIT_MS = 15 * 60 * 1_000;
 
+const OTHER_VERSION = JSON.stringify({
+  error: { code: 'NOT_SERVED', message: 'this worker runs another version of the skill', retryable: false },
+  unavailable: { waitMs: BUSY_WAIT_MS },
+});
+
 /** How long a worker waits for the broker during shutdown. */
 const CONFIRMED_WITHIN_MS = 2_000;
 
@@ -163,6 +168,7 @@ interface Body {
   runId: string;
   stepId: string;
   skill: string;
+  version: string;
   action: string;
   attempt: number;
   idempotencyKey: string;
@@ -446,6 +452,9 @@ export class Worker {
   /** Returns the response to a call, or undefined if any response could be wrong. */
   async #once(message: Message): Promise<string | undefined> {
     const body = read(message, this.#options.workspace ?? 'demo');
+    // A runner sets this, so that its code never handles a call that was planned for other code.
+    const version = process.env.CONTROL_PLANE_SKILL_VERSION;
+    if (version && body.version !== version) return OTHER_VERSION;
     const { idempotencyKey: key, executionId, runId, stepId, skill, inputs } = body;
     const name = `${skill}/${body.action}`;
     const actions = this.#actions.get(message.subject.split('.').at(-1) ?? '');

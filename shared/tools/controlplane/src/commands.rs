@@ -338,7 +338,7 @@ async fn dispatch(command: Command, global: &GlobalArgs) -> Result<ExitCode, Fai
         Command::Erase(args) => Box::pin(erase::run(*args, global)).await?,
         Command::Erasure(command) => erasure::run(command, global).await?,
         Command::Retention(command) => retention::run(command, global).await?,
-        Command::Service(command) => return service::exec_service(command),
+        Command::Service(command) => return service::exec_service(command, global).await,
         Command::Contracts { document } => {
             let document = match document {
                 Document::Openapi => openapi::document(),

@@ -7,6 +7,7 @@
 //! * [`base_version`]: the version that exported files are based on
 //! * `help`: the list of commands; `prefixes`: shortened execution IDs
 //! * [`output`]: output that several commands share; `subject_search`: the data about a person
+//! * `workers`: the options of the commands that serve skills
 
 pub mod arguments;
 pub mod base_version;
@@ -18,3 +19,4 @@ pub mod offline_files;
 pub mod output;
 mod prefixes;
 mod subject_search;
+mod workers;

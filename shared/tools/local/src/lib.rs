@@ -1,11 +1,14 @@
-//! A complete control plane on one machine.
+//! Runs a complete control plane, or the tools of a project, on this machine.
 //!
 //! * [`up`]: starts and supervises the broker and the services, behind one gateway
 //! * [`listener`]: the address and TLS options of `up` and `mcp`
 //! * [`demo`]: runs example intents on such a control plane
 //! * [`skill_project`]: the directory and the worker of a skill under development
+//! * [`runner`]: runs the applied tools of a project; [`worker_login`]: how workers reach the broker
 
 pub mod demo;
 pub mod listener;
+pub mod runner;
 pub mod skill_project;
 pub mod up;
+pub mod worker_login;

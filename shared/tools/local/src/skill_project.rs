@@ -1,9 +1,10 @@
 //! A skill under development: its source files and its dependencies.
 //!
 //! * [`scaffold`]: writes a new project
-//! * [`process`]: runs its worker
+//! * [`process`]: runs its worker; [`review`]: checks the manifest that it yields
 
 pub mod process;
+pub mod review;
 pub mod scaffold;
 
 use std::{
@@ -24,9 +25,6 @@ use crate::up::child::die_with_parent;
 
 /// The interval between scans for changes. File notifications do not work in the shared folders of virtual machines.
 pub(crate) const SCAN_INTERVAL: Duration = Duration::from_millis(400);
-
-/// The end of the line with which `skill dev` reports that it serves a skill.
-pub const READY: &str = "edit the code to reload it, or press Ctrl-C to stop";
 
 const SOURCE_FILES_MAX: usize = 2000;
 
@@ -70,8 +68,7 @@ impl Language {
 pub struct Project {
     pub root: PathBuf,
     language: Language,
-    /// Two workers must not share the file of call outcomes.
-    _lock: fs::File,
+    lock: Option<fs::File>,
     withholds_aws: bool,
 }
 
@@ -82,16 +79,26 @@ impl Project {
         let root = directory
             .canonicalize()
             .with_context(|| format!("cannot resolve `{shown}`"))?;
-        let lock = fs::File::create(root.join(".calls.lock"))
-            .with_context(|| format!("cannot write to `{shown}`"))?;
-        lock.try_lock()
-            .map_err(|_| Failure::Usage(format!("`skill dev` is already running for `{shown}`")))?;
         Ok(Self {
             root,
             language,
-            _lock: lock,
+            lock: None,
             withholds_aws: false,
         })
+    }
+
+    /// Reserves the project for one worker, because two must not share the file of call outcomes.
+    pub fn lock(mut self) -> Result<Self, Failure> {
+        let shown = self.root.display();
+        let lock = fs::File::create(self.root.join(".calls.lock"))
+            .with_context(|| format!("cannot write to `{shown}`"))?;
+        lock.try_lock().map_err(|_| {
+            Failure::Usage(format!(
+                "`skill dev` or a runner is already running for `{shown}`"
+            ))
+        })?;
+        self.lock = Some(lock);
+        Ok(self)
     }
 
     pub fn digest(&self) -> anyhow::Result<Digest> {
@@ -253,17 +260,21 @@ fn source_digest(root: &Path, language: Language) -> anyhow::Result<Digest> {
     ))
 }
 
+pub(crate) fn code_digest(directory: &Path) -> Result<Digest, Failure> {
+    Ok(source_digest(directory, Language::of(directory)?)?)
+}
+
 /// Returns whether a manifest describes the current code in a directory.
 pub fn is_described_by(
     directory: &Path,
     manifest: &contracts::manifest::SkillManifest,
 ) -> Result<bool, Failure> {
-    let code = source_digest(directory, Language::of(directory)?)?;
+    let code = code_digest(directory)?;
     Ok(manifest.artifact.digest == format!("sha256:{code}"))
 }
 
 /// Removes the variables that contain AWS credentials, or with which a process can obtain them.
-pub(crate) fn remove_aws_credentials(command: &mut Command) {
+fn remove_aws_credentials(command: &mut Command) {
     for name in [
         "AWS_ACCESS_KEY_ID",
         "AWS_SECRET_ACCESS_KEY",

@@ -13,7 +13,7 @@
 //! * [`erasure_runs`]: follows the projector's erasure runs; `erasure_schedule`: their schedule
 //! * [`child`]: process supervision; [`readiness`]: readiness checks; [`services`]: starts the services
 //! * [`bridges`]: workers that call external tools; [`drafter`]: the optional drafter
-//! * [`project`]: applies the project file; [`connections`]: tools from the console; `servers`: runs both
+//! * [`project`]: applies the project file; [`connections`]: tools from the console; `servers`: runs those
 //! * [`tenants`]: the broker's users; `tenant_updates`: updates them when workspaces and principals change
 //! * [`bootstrap`]: the initial policy and its trusted publishers
 

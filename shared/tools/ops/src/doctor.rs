@@ -12,7 +12,7 @@
 //! * [`access`]: tokens, and the approvers that policies require
 //! * [`agents`]: agents that can reach the work of others
 //! * [`publishers`]: whether installed skills are still trusted; [`trial`]: whether trial mode is on
-//! * [`workers`]: whether a worker is connected for each skill
+//! * [`workers`]: whether a worker is connected for each skill; [`runners`]: why a project's tool is not running
 //! * [`notices`]: whether notifications reach their destinations
 //! * [`incidents`]: open incidents; [`restore`]: an unreviewed restore
 
@@ -33,6 +33,7 @@ pub mod permissions;
 pub mod planners;
 pub mod publishers;
 pub mod restore;
+pub mod runners;
 pub mod setup;
 pub mod trial;
 pub mod workers;

@@ -2,18 +2,19 @@
 //!
 //! Each step compares the wanted state with the actual one, so an interrupted run is finished by the next. What is
 //! removed goes first, and the policy is active before a new tool is, so no call is ever decided by the wrong rules.
+//!
+//! * [`work`]: what the workspace lacks; `grants`: whether the caller may do all of that
+
+mod grants;
+pub mod work;
 
 use std::collections::BTreeSet;
 
 use client::{api::Api, calls, failure::Failure};
 use contracts::{
-    ids::{PrincipalId, SkillKey, SkillVersion},
+    ids::PrincipalId,
     manifest::SkillManifest,
-    notice::{NoticeRule, Trigger},
-    operations::{
-        principal::{ChangeInput, TokenOutput},
-        skill::SkillStatus,
-    },
+    operations::principal::{ChangeInput, TokenOutput},
     position::Positions,
     principal::PrincipalSource,
     problem::Code,
@@ -23,6 +24,7 @@ use rules::people::roles_of;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
+use self::work::Work;
 use crate::{
     FILE_NAME, loaded::Project, plan::Plan, restrictions::SUSPENSION_REASON, workspace::Workspace,
 };
@@ -61,12 +63,17 @@ enum Direction {
 
 impl<H: Host> Applier<'_, H> {
     pub async fn run(mut self) -> Result<(), Failure> {
-        // A missing key must be reported before anything changes.
-        let installations = self.signed_manifests()?;
-        self.remove().await?;
+        let work = Work::find(self.admin, self.project, self.plan, self.workspace).await?;
+        // A missing key or grant must be reported before anything changes.
+        let installations = self.signed_manifests(&work)?;
+        self.check_grants(&work).await?;
+        self.remove(&work).await?;
         // The policy records which roles the file has added, so it must never list fewer than their holders have.
         self.change_roles(Direction::Withdraw).await?;
-        self.set_notifications().await?;
+        if let Some(input) = &work.notices {
+            self.send(self.admin, OperationName::NoticeSet, input)
+                .await?;
+        }
         if self.plan.bundle != self.workspace.bundle {
             let based_on = Some(self.workspace.version);
             let message =
@@ -79,19 +86,19 @@ impl<H: Host> Applier<'_, H> {
             )
             .await;
             let output = activated.map_err(explain_second_person)?;
-            *self.position = output.position;
+            self.advance(output.position);
         }
         for manifest in installations {
             self.install(manifest).await?;
         }
-        self.disable_other_versions().await?;
+        self.disable_other_versions(&work).await?;
         self.cancel_stranded().await?;
         self.set_principals().await?;
         self.change_roles(Direction::Add).await?;
         if self.changes_access() {
             calls::wait_for_principals().await;
         }
-        self.set_schedules().await
+        self.set_schedules(&work).await
     }
 
     /// Returns whether someone's permissions change. A new principal's token works at once.
@@ -119,64 +126,40 @@ impl<H: Host> Applier<'_, H> {
             position: Option<Positions>,
         }
         let output: Output = api.call(operation, input).await?;
-        *self.position = output.position.or(self.position.take());
+        self.advance(output.position);
         Ok(())
     }
 
-    fn status(&self, key: &str, version: &SkillVersion) -> Option<SkillStatus> {
-        let mut skills = self.workspace.skills.iter();
-        skills
-            .find(|it| it.skill_key.as_str() == key && it.version == *version)
-            .map(|it| it.status)
-    }
-
-    fn is_reloaded(&self, name: &SkillKey) -> bool {
-        crate::plan::is_reloaded(self.project, self.workspace, name)
-    }
-
-    fn signed_manifests(&self) -> Result<Vec<SkillManifest>, Failure> {
-        let mut signed = Vec::new();
-        for (name, skills) in self.plan.tools.iter().filter(|it| !self.is_reloaded(it.0)) {
-            let is_unchanged = self
-                .plan
-                .earlier
-                .tools
-                .get(name)
-                .is_some_and(|it| it.version == skills.version);
-            for manifest in &skills.manifests {
-                let key = &manifest.skill.key;
-                match self.status(key, &skills.version) {
-                    Some(SkillStatus::Installed) => {}
-                    Some(SkillStatus::Disabled) if is_unchanged => self.host.warn(&format!(
-                        "`{key}` stays disabled: to enable it, remove it from the file, apply that, and add it again"
-                    )),
-                    Some(SkillStatus::Disabled | SkillStatus::Requested | SkillStatus::Rejected) | None => {
-                        signed.push(self.host.sign(manifest)?);
-                    }
-                }
-            }
+    /// The changes are in different streams, and the position must cover them all.
+    fn advance(&mut self, reached: Option<Positions>) {
+        let Some(mut reached) = reached else { return };
+        if let Some(earlier) = &self.position {
+            reached.advance_to(earlier);
         }
-        Ok(signed)
+        *self.position = Some(reached);
     }
 
-    async fn remove(&mut self) -> Result<(), Failure> {
+    fn signed_manifests(&self, work: &Work<'_>) -> Result<Vec<SkillManifest>, Failure> {
+        for key in &work.disabled_skills {
+            self.host.warn(&format!(
+                "`{key}` stays disabled: to enable it, remove it from the file, apply that, and add it again"
+            ));
+        }
+        work.installations
+            .iter()
+            .map(|it| self.host.sign(it))
+            .collect()
+    }
+
+    async fn remove(&mut self, work: &Work<'_>) -> Result<(), Failure> {
         let plan = self.plan;
         let workspace = self.workspace;
         let reason = format!("removed from {FILE_NAME}");
-        for key in plan
-            .earlier
-            .skills()
-            .filter(|key| plan.record.skills().all(|it| it != *key))
-        {
-            if workspace
-                .skills
-                .iter()
-                .any(|it| it.skill_key == *key && it.status == SkillStatus::Installed)
-            {
-                let input = json!({ "skillKey": key, "disabledBy": self.admin.principal, "reason": reason });
-                self.send(self.admin, OperationName::SkillDisable, &input)
-                    .await?;
-            }
+        for key in &work.removed_skills {
+            let input =
+                json!({ "skillKey": key, "disabledBy": self.admin.principal, "reason": reason });
+            self.send(self.admin, OperationName::SkillDisable, &input)
+                .await?;
         }
         for id in plan.earlier.principals.difference(&plan.record.principals) {
             if workspace
@@ -191,12 +174,14 @@ impl<H: Host> Applier<'_, H> {
             }
             self.host.save_token(id, None)?;
         }
-        for id in plan
-            .earlier
-            .schedules
-            .keys()
-            .filter(|it| !plan.record.schedules.contains_key(*it))
-        {
+        for id in &work.outdated_schedules {
+            // If this run is interrupted, a changed schedule must not continue as it was.
+            let is_kept = plan.record.schedules.contains_key(*id);
+            let reason = if is_kept {
+                SUSPENSION_REASON
+            } else {
+                reason.as_str()
+            };
             let input = json!({ "scheduleId": id, "reason": reason });
             ignore_missing(
                 self.send(self.admin, OperationName::ScheduleDisable, &input)
@@ -224,31 +209,19 @@ impl<H: Host> Applier<'_, H> {
             }
             installed => installed,
         };
-        *self.position = installed?.position;
+        self.advance(installed?.position);
         Ok(())
     }
 
     /// Calls that wait for approval of an earlier version must not reach a different server.
-    async fn disable_other_versions(&mut self) -> Result<(), Failure> {
-        let plan = self.plan;
-        for (name, tool) in &plan.record.tools {
-            if self.is_reloaded(name) {
-                continue;
-            }
-            let others = self.workspace.skills.iter().filter(|it| {
-                tool.skills.contains(&it.skill_key)
-                    && it.version != tool.version
-                    && it.status == SkillStatus::Installed
-                    && it.shared != Some(true)
+    async fn disable_other_versions(&mut self, work: &Work<'_>) -> Result<(), Failure> {
+        for other in &work.replaced_versions {
+            let input = json!({
+                "skillKey": other.skill_key, "version": other.version, "disabledBy": self.admin.principal,
+                "reason": format!("replaced by an edit of {FILE_NAME}"),
             });
-            for other in others {
-                let input = json!({
-                    "skillKey": other.skill_key, "version": other.version, "disabledBy": self.admin.principal,
-                    "reason": format!("replaced by an edit of {FILE_NAME}"),
-                });
-                self.send(self.admin, OperationName::SkillDisable, &input)
-                    .await?;
-            }
+            self.send(self.admin, OperationName::SkillDisable, &input)
+                .await?;
         }
         Ok(())
     }
@@ -335,54 +308,14 @@ impl<H: Host> Applier<'_, H> {
         Ok(())
     }
 
-    /// Replaces the rules of the destinations in the file, and keeps those of all others.
-    async fn set_notifications(&mut self) -> Result<(), Failure> {
-        let declared = &self.project.file.notifications;
-        let earlier = &self.plan.earlier.notifications;
-        if declared.is_empty() && earlier.is_empty() {
-            return Ok(());
+    async fn set_schedules(&mut self, work: &Work<'_>) -> Result<(), Failure> {
+        for id in &work.disabled_schedules {
+            self.host.warn(&format!(
+                "the schedule `{id}` stays disabled until its entry changes"
+            ));
         }
-        let current: contracts::operations::notice::ListOutput = self
-            .admin
-            .call(OperationName::NoticeList, &json!({}))
-            .await?;
-        let mut rules = current.rules.clone();
-        for rule in &mut rules {
-            rule.to
-                .retain(|it| !declared.contains_key(it) && !earlier.contains_key(it));
-        }
-        rules.retain(|it| !it.to.is_empty());
-        rules.extend(declared.iter().map(|(name, it)| NoticeRule {
-            on: it.on.as_ref().map_or(vec![Trigger::ApprovalWaits], |it| {
-                it.iter().copied().collect()
-            }),
-            to: vec![name.clone()],
-            minutes_before: None,
-        }));
-        if rules == current.rules {
-            return Ok(());
-        }
-        let input = json!({ "rules": rules, "basedOn": current.version });
-        self.send(self.admin, OperationName::NoticeSet, &input)
-            .await
-    }
-
-    async fn set_schedules(&mut self) -> Result<(), Failure> {
-        let plan = self.plan;
-        for input in &plan.schedules {
+        for input in &work.schedules {
             let id = &input.schedule_id;
-            let mut existing = self.workspace.schedules.iter().flatten();
-            let is_disabled = existing.any(|it| {
-                it.schedule_id == *id
-                    && it.disabled_at.is_some()
-                    && it.disabled_because.as_deref() != Some(SUSPENSION_REASON)
-            });
-            if is_disabled && plan.earlier.schedules.get(id) == plan.record.schedules.get(id) {
-                self.host.warn(&format!(
-                    "the schedule `{id}` stays disabled until its entry changes"
-                ));
-                continue;
-            }
             // The server leaves an identical schedule unchanged.
             match self.scheduler.call::<Value>(OperationName::ScheduleCreate, input).await {
                 Err(failure) if failure.has_code(Code::Erased) => self.host.warn(&format!(

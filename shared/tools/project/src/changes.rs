@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use contracts::{
     bundle::Bundle,
     ids::{ExecutionId, PrincipalId},
-    operations::{policy::MESSAGE_CHARS_MAX, skill::SkillStatus},
+    operations::{action::ActionSummary, policy::MESSAGE_CHARS_MAX, skill::SkillStatus},
     plan::Verdict,
     registry::Role,
     truncate,
@@ -49,7 +49,7 @@ impl Change {
         }
     }
 
-    fn listed(text: String) -> Self {
+    pub(crate) fn listed(text: String) -> Self {
         Self {
             text,
             needs_confirmation: false,
@@ -231,7 +231,7 @@ pub(crate) fn stranded(project: &Project, workspace: &Workspace) -> BTreeSet<Exe
         let pending: Vec<_> = pending
             .filter(|it| tool.skills.contains(&it.1.key))
             .collect();
-        if pending.is_empty() || crate::plan::is_reloaded(project, workspace, &name) {
+        if pending.is_empty() {
             continue;
         }
         let version = project
@@ -461,11 +461,10 @@ fn pinned_changes(
         let Some(earlier) = plan.earlier.tools.get(name) else {
             continue;
         };
-        if crate::plan::is_reloaded(project, workspace, name)
-            || plan
-                .tools
-                .get(name)
-                .is_some_and(|it| it.version == earlier.version)
+        if plan
+            .tools
+            .get(name)
+            .is_some_and(|it| it.version == earlier.version)
         {
             continue;
         }
@@ -480,11 +479,17 @@ fn pinned_changes(
             .filter(|it| it.name == *name)
             .flat_map(|it| &it.actions);
         let pinned: Vec<_> = pinned.map(|it| &it.listed).collect();
+        let class = |it: &ActionSummary| json!([it.effect, it.risk, it.labels]);
+        let is_reclassified = installed.iter().any(|old| {
+            let mut same = pinned.iter().filter(|it| it.action == old.action);
+            same.any(|new| class(old) != class(new) || old.money_inputs != new.money_inputs)
+        });
+        // On a developer's machine, saving the code of a function loads it.
+        let is_reload = workspace.location == Location::Local
+            && entry.tool.functions.is_some()
+            && !is_reclassified;
         let mut details = Vec::new();
         for new in &pinned {
-            let class = |it: &contracts::operations::action::ActionSummary| {
-                json!([it.effect, it.risk, it.labels])
-            };
             match installed.iter().find(|it| it.action == new.action) {
                 None => details.push(format!("adds {}", new.action)),
                 // These come first, because a long list is truncated.
@@ -506,7 +511,8 @@ fn pinned_changes(
             details.push(format!("and {more} more"));
         }
         if details.is_empty() && entry.tool.functions.is_some() {
-            details.push("its code has changed: review it in git".to_owned());
+            let advice = if is_reload { "" } else { ": review it in git" };
+            details.push(format!("its code has changed{advice}"));
         } else if details.is_empty() && earlier.entry == entry.digest() {
             details.push(format!(
                 "changes how {} is called: review it in git",
@@ -514,10 +520,10 @@ fn pinned_changes(
             ));
         }
         if !details.is_empty() {
-            changes.push(Change::confirmed(format!(
-                "~ the pinned tools of {name}: {}",
-                details.join(", ")
-            )));
+            changes.push(Change {
+                text: format!("~ the pinned tools of {name}: {}", details.join(", ")),
+                needs_confirmation: !is_reload,
+            });
         }
     }
     changes

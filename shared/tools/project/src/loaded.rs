@@ -1,6 +1,9 @@
 //! A project: the project file, its lock file and its Cedar files, as they were at one moment.
 
-use std::path::{Path, PathBuf};
+use std::{
+    collections::BTreeMap,
+    path::{Path, PathBuf},
+};
 
 use anyhow::Context as _;
 use client::failure::Failure;
@@ -97,6 +100,15 @@ impl Project {
             root: &self.root,
             pinned: self.lock.tools.get(name),
         })
+    }
+
+    /// Returns the absolute directory of each tool that has `functions`.
+    pub fn function_directories(&self) -> BTreeMap<SkillKey, PathBuf> {
+        let directories = self.file.tools.iter().filter_map(|(name, tool)| {
+            let directory = self.root.join(tool.functions.as_ref()?);
+            Some((name.clone(), directory.components().collect()))
+        });
+        directories.collect()
     }
 
     /// Returns the channels with the values of their secrets.

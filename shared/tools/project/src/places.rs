@@ -3,10 +3,10 @@
 use std::path::Path;
 
 use client::{api::Api, calls, failure::Failure};
-use contracts::{bundle::Bundle, visible::VisibleInput};
+use contracts::{bundle::Bundle, operations::health::RunnerStatus, visible::VisibleInput};
 use paths::{folders::Places, links};
 
-use crate::loaded::Project;
+use crate::{changes::Change, loaded::Project};
 
 /// Other hosts may record theirs at the same time.
 const ATTEMPTS_MAX: usize = 5;
@@ -49,8 +49,46 @@ pub(crate) fn warning(bundle: &Bundle) -> Option<String> {
             .any(|it| !it.starts_with('/'))
     };
     (bundle.places.is_empty() && bundle.visible.values().any(is_relative)).then(|| {
-        "an `allow` with a relative path matches no absolute one until the tools' directory is known: `bridge project` records it, or pass `--directory` to `apply`".to_owned()
+        "an `allow` with a relative path matches no absolute one until the tools' directory is known: apply again once the runner has started, or pass `--directory` to `apply`".to_owned()
     })
+}
+
+/// Adds the places that runners report, and describes the new ones.
+pub fn add_reported(
+    project: &Project,
+    runners: &[RunnerStatus],
+    bundle: &mut Bundle,
+) -> Vec<Change> {
+    let mut changes = Vec::new();
+    if project.file.tools.values().all(|it| it.command.is_none()) {
+        return changes;
+    }
+    for runner in runners {
+        let mut added = Vec::new();
+        for anchor in [paths::PROJECT, paths::HOME, paths::CREDENTIALS] {
+            for path in runner.places.get(anchor).into_iter().flatten() {
+                let is_plain = paths::argument::normalize(path, None).is_ok_and(|it| it == *path);
+                if is_plain
+                    && bundle
+                        .places
+                        .entry(anchor.to_owned())
+                        .or_default()
+                        .insert(path.clone())
+                {
+                    added.push(path.as_str());
+                }
+            }
+        }
+        if !added.is_empty() {
+            let text = format!(
+                "+ the directories of the runner on {}: {}",
+                runner.host,
+                added.join(", ")
+            );
+            changes.push(Change::listed(text));
+        }
+    }
+    changes
 }
 
 /// Adds this machine's places to the active policy, unless it has them.

@@ -29,7 +29,7 @@ use crate::{
     loaded::Project,
     people::People,
     places,
-    record::{Record, RecordedTool},
+    record::Record,
     source::{Problem, alternatives},
     tools::{review::Protection, skills::Skills},
     workspace::{Location, Workspace},
@@ -169,12 +169,6 @@ impl Plan {
     pub fn needs_confirmation(&self) -> bool {
         self.changes.iter().any(|it| it.needs_confirmation)
     }
-}
-
-/// Returns whether `skill dev` installs each edit of a tool, instead of `apply`.
-pub(crate) fn is_reloaded(project: &Project, workspace: &Workspace, name: &SkillKey) -> bool {
-    let tool = project.file.tools.get(name);
-    workspace.location == Location::Local && tool.is_some_and(|it| it.functions.is_some())
 }
 
 fn tool_warnings(
@@ -324,18 +318,7 @@ fn record(project: &Project, tools: &BTreeMap<SkillKey, Skills>, people: &People
     let tools = project
         .entries()
         .zip(tools.values())
-        .map(|(entry, skills)| {
-            let keys = skills
-                .manifests
-                .iter()
-                .filter_map(|it| it.skill.key.parse().ok());
-            let recorded = RecordedTool {
-                entry: entry.digest(),
-                version: skills.version.clone(),
-                skills: keys.collect(),
-            };
-            (entry.name.clone(), recorded)
-        });
+        .map(|(entry, skills)| (entry.name.clone(), entry.record(skills)));
     Record {
         tools: tools.collect(),
         principals: people.managed.keys().cloned().collect(),

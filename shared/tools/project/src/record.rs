@@ -7,7 +7,8 @@ use contracts::{
     bundle::Bundle,
     canonical::Digest,
     facts::facts_digest,
-    ids::{ChannelName, DestinationName, PrincipalId, ScheduleId, SkillKey, SkillVersion},
+    ids::{ChannelName, DestinationName, PrincipalId, ScheduleId, SkillKey},
+    runner::RecordedTool,
 };
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
@@ -37,13 +38,6 @@ pub struct Record {
     pub added_roles: BTreeMap<PrincipalId, BTreeSet<contracts::registry::Role>>,
     /// False if a release before 0.4.0 compiled the rules, with the paths of its machine.
     pub is_portable: bool,
-}
-
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct RecordedTool {
-    pub entry: Digest,
-    pub version: SkillVersion,
-    pub skills: BTreeSet<SkillKey>,
 }
 
 impl Record {

@@ -27,7 +27,7 @@ use crate::{
     variables,
 };
 
-/// The file in which `skill dev` describes a function project.
+/// The file that describes a function project.
 pub const FUNCTIONS_MANIFEST: &str = "manifest.json";
 
 /// How long a server may take to start. `npx` and `uvx` download it first.
@@ -311,6 +311,11 @@ impl Entry<'_> {
             self.remote(None).map(McpServer::Http)
         }
     }
+}
+
+/// Returns whether a digest is that of the tool that posts replies, which is the only entry without a field.
+pub fn is_reply_entry(entry: Digest) -> bool {
+    entry == facts_digest(&Tool::default())
 }
 
 /// A document on a server could change at any time, so it is saved and reviewed like the project file.

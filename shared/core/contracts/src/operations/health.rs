@@ -1,11 +1,11 @@
 //! The `controlPlane.health.*` operations, which report the status of the services.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::position::Positions;
+use crate::{ids::SkillKey, position::Positions};
 
 message! {
     /// `controlPlane.health.get`: Returns the status and lag of each service. The data comes from the log and the
@@ -21,6 +21,9 @@ message! {
     }, optional {
         /// Whether an external planner follows this workspace's requests for drafts. Omitted if that is unknown.
         external_planner_connected: bool,
+        /// The runners of this workspace's project that have reported within the last 25 seconds. Omitted if that is
+        /// unknown.
+        runners: Vec<RunnerStatus>,
         position: Positions,
     }
 
@@ -40,6 +43,61 @@ message! {
         /// The reasons the service is not ready, by topic, as reported by `/readyz`. Empty if it is ready.
         /// Available only for the process that handles this request.
         reasons: BTreeMap<String, String>,
+    }
+
+    /// What a runner reports about itself.
+    output RunnerStatus {
+        host: String,
+        /// The applied tools, by their name in the project file.
+        tools: BTreeMap<SkillKey, ToolStatus>,
+        /// The absolute paths of the project (`.`), the home directory (`~`) and the credential store on that host.
+        places: BTreeMap<String, BTreeSet<String>>,
+    }
+
+    output ToolStatus {
+        state: ToolState,
+    }, optional {
+        /// Why the tool is not running, or would not start again.
+        reason: String,
+    }
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum ToolState {
+    Starting,
+    Running,
+    /// The runner's copy of the project is not the applied one.
+    Differs,
+    /// The tool cannot start. The runner keeps trying.
+    Failed,
+    /// The tool is disabled, or `apply` has not installed it yet.
+    NotInstalled,
+}
+
+impl ToolStatus {
+    pub const fn new(state: ToolState) -> Self {
+        Self {
+            state,
+            reason: None,
+        }
+    }
+
+    pub fn because(state: ToolState, reason: impl Into<String>) -> Self {
+        Self {
+            state,
+            reason: Some(reason.into()),
+        }
+    }
+
+    /// Returns `None` if there is nothing to explain.
+    pub fn describe(&self, name: &SkillKey) -> Option<String> {
+        let reason = self.reason.as_ref()?;
+        Some(if self.state == ToolState::Running {
+            format!("`{name}` is running, but {reason}")
+        } else {
+            format!("`{name}` is not running: {reason}")
+        })
     }
 }
 

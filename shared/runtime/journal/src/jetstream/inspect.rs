@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
+use connection::access::{AccountReport, ReportedPermissions, Subjects, User};
 use contracts::{position::StreamId, time::Timestamp};
 use serde::Deserialize;
 use serde_json::Value;
@@ -111,31 +112,4 @@ impl BrokerInspector {
     pub async fn close(&self) {
         self.link.disconnect().await;
     }
-}
-
-#[derive(Deserialize)]
-struct AccountReport {
-    data: User,
-}
-
-#[derive(Deserialize)]
-struct User {
-    account: String,
-    /// Absent if everything is allowed.
-    permissions: Option<ReportedPermissions>,
-}
-
-#[derive(Default, Deserialize)]
-struct ReportedPermissions {
-    publish: Option<Subjects>,
-    subscribe: Option<Subjects>,
-    responses: Option<serde::de::IgnoredAny>,
-}
-
-#[derive(Deserialize)]
-struct Subjects {
-    #[serde(default)]
-    allow: Vec<String>,
-    #[serde(default)]
-    deny: Vec<String>,
 }

@@ -1662,6 +1662,8 @@ class Actor(TypedDict):
 class Failure(TypedDict):
     """The reason an execution did not complete."""
 
+    # For a cancellation, whether the restore of a backup caused it. Steps may then have run without a record.
+    byRestore: NotRequired[bool]
     # The error code from `execution.failed`, or the cause of the plan's rejection.
     code: str
     message: NotRequired[str]
@@ -2459,6 +2461,24 @@ class HealthGetInput(TypedDict):
     # The minimum log position that the response must reflect.
     atLeast: NotRequired[str]
 
+ToolState = Literal["starting", "running", "differs", "failed", "not_installed"]
+
+
+class ToolStatus(TypedDict):
+    # Why the tool is not running, or would not start again.
+    reason: NotRequired[str]
+    state: ToolState
+
+
+class RunnerStatus(TypedDict):
+    """What a runner reports about itself."""
+
+    host: str
+    # The absolute paths of the project (`.`), the home directory (`~`) and the credential store on that host.
+    places: dict[str, list[str]]
+    # The applied tools, by their name in the project file.
+    tools: dict[str, ToolStatus]
+
 ServiceState = Literal["running", "away", "unknown"]
 
 
@@ -2484,6 +2504,8 @@ class HealthGetOutput(TypedDict):
     externalPlannerConnected: NotRequired[bool]
     # An opaque log position. Pass it back unchanged; do not parse or compare it.
     position: NotRequired[str]
+    # The runners of this workspace's project that have reported within the last 25 seconds. Omitted if that is unknown.
+    runners: NotRequired[list[RunnerStatus]]
     services: list[ServiceHealth]
 
 

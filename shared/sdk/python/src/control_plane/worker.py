@@ -48,6 +48,12 @@ BUSY = json.dumps(
     }
 )
 BUSY_FOR_OLD_EXECUTORS = json.dumps({"error": json.loads(BUSY)["error"]})
+OTHER_VERSION = json.dumps(
+    {
+        "error": {"code": "NOT_SERVED", "message": "this worker runs another version of the skill", "retryable": False},
+        "unavailable": json.loads(BUSY)["unavailable"],
+    }
+)
 # Effect types that the control plane retries when the outcome is unknown.
 REPEATABLE = {"read", "write"}
 
@@ -137,6 +143,8 @@ class Worker:
         self._url = url or os.environ.get("CONTROL_PLANE_NATS_URL", "nats://127.0.0.1:4222")
         self._user = user or os.environ.get("CONTROL_PLANE_NATS_USER", "worker")
         self._password = password
+        # A runner sets this, so that its code never handles a call that was planned for other code.
+        self._version = os.environ.get("CONTROL_PLANE_SKILL_VERSION")
         self._tls = tls
         self._plane = plane
         self._calls_max = calls_max
@@ -385,6 +393,8 @@ class Worker:
     async def _once(self, message: Msg) -> str | None:
         """Returns the response to a call, or None if any response could be wrong."""
         body = _read(message, self._workspace)
+        if self._version and body.get("version") != self._version:
+            return OTHER_VERSION
         key, name = body["idempotencyKey"], f"{body['skill']}/{body['action']}"
         actions = self._actions[message.subject.rsplit(".", 1)[-1]]
         action = actions.get(name) or actions.get("")

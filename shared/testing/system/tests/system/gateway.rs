@@ -24,6 +24,27 @@ pub fn client() -> Client {
     builder.build().unwrap()
 }
 
+#[tokio::test]
+async fn a_feed_outlasts_the_errors_of_an_ingress() {
+    let event = json!({ "id": "1", "type": "controlPlane.policy.activated", "source": "test", "time": "2030-01-01T00:00:00Z" });
+    let responses = [
+        (StatusCode::OK, String::new()),
+        (StatusCode::BAD_GATEWAY, String::new()),
+        (StatusCode::GATEWAY_TIMEOUT, String::new()),
+        (StatusCode::OK, format!("data: {event}\n\n")),
+    ];
+    let responses = std::sync::Arc::new(std::sync::Mutex::new(responses.into_iter()));
+    let routes = Router::new().fallback(async move || responses.lock().unwrap().next().unwrap());
+    let url = format!("http://{}", listen(routes).await);
+    let api = client::api::TokenClient::new(client(), url.clone(), url);
+    let api = api.assume("bot".parse().unwrap(), "demo".parse().unwrap());
+    let mut feed = client::feed::Feed::endless(&api, "/v1/events".to_owned(), false);
+    assert_eq!(
+        feed.next().await.unwrap().unwrap().name(),
+        "policy.activated"
+    );
+}
+
 /// Starts a service that responds with its name and the request that it received.
 async fn service(name: &'static str) -> SocketAddr {
     let routes = Router::new().fallback(async move |headers: HeaderMap, request: Request| {

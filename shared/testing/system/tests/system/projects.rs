@@ -3,6 +3,7 @@
 mod recovery;
 mod remote;
 mod removals;
+mod runner;
 mod suggest;
 mod teams;
 

@@ -2,30 +2,28 @@
 
 mod project_channels;
 
-use std::{fs, net::SocketAddr, path::PathBuf};
+use std::{net::SocketAddr, path::PathBuf};
 
 use bridge::{
     file::{BridgeFile, BridgeFileError, Tools},
     serving::Bridge,
-    store::Store,
 };
-use client::{context::NatsTls, failure::Failure};
-use contracts::ids::WorkspaceId;
-use local::up::bridges::{READY, read};
-use ops::users::WORKER;
+use client::failure::Failure;
+use local::{
+    runner::{self, Scope, Settings},
+    up::bridges::{READY, read},
+    worker_login::WorkerLogin,
+};
 use project::{
     loaded::Project,
     tools::{Entry, skills::Server},
 };
-use telemetry::logging::{self, LogFormat};
 use terminal::{screen::Screen, session::GlobalArgs, stop::Stop};
-use tokio_util::sync::CancellationToken;
-use worker::{Limits, Tls, Worker};
 
-use crate::arguments::ProjectArgs;
-
-/// The bridge's log filter. At `info`, the MCP client would log each server's entire self-description.
-const LOG_FILTER: &str = "info,rmcp=warn,async_nats=warn";
+use crate::{
+    arguments::ProjectArgs,
+    workers::{self, ConnectionArgs},
+};
 
 #[derive(Debug, clap::Subcommand)]
 pub enum Command {
@@ -33,7 +31,7 @@ pub enum Command {
     Mcp(Box<Args>),
     /// Serve skills by calling HTTP APIs
     Http(Box<Args>),
-    /// Serve the MCP servers and HTTP APIs of a project file, after `apply`
+    /// Like `service runner`, but without functions
     Project {
         #[command(flatten)]
         project: ProjectArgs,
@@ -52,33 +50,6 @@ pub struct Args {
     files: Vec<PathBuf>,
     #[command(flatten)]
     connection: ConnectionArgs,
-}
-
-#[derive(Debug, clap::Args)]
-pub struct ConnectionArgs {
-    /// Broker URL [default: from the context]
-    #[arg(long, value_name = "URL")]
-    nats_url: Option<String>,
-    /// Broker user that is allowed to serve skills [default: from the context]
-    #[arg(long, value_name = "NAME", requires = "nats_password_file")]
-    nats_user: Option<String>,
-    /// File that contains the user's password or NATS JWT credentials (`.creds`)
-    #[arg(long, value_name = "FILE")]
-    nats_password_file: Option<PathBuf>,
-    #[command(flatten)]
-    nats_tls: NatsTls,
-    /// Workspace whose skills to serve [default: from the context]
-    #[arg(long)]
-    workspace: Option<WorkspaceId>,
-}
-
-/// The broker connection settings and workspace of a bridge.
-struct ConnectionSettings {
-    url: String,
-    user: String,
-    password: String,
-    tls: Tls,
-    workspace: WorkspaceId,
 }
 
 pub async fn run(command: Command, global: &GlobalArgs) -> Result<(), Failure> {
@@ -107,8 +78,7 @@ pub async fn run(command: Command, global: &GlobalArgs) -> Result<(), Failure> {
         }
         files.push(file);
     }
-    let settings = args.connection.connection_settings(global)?;
-    serve(files, &settings).await
+    serve(files, &args.connection.login(global)?).await
 }
 
 async fn serve_project(
@@ -117,35 +87,42 @@ async fn serve_project(
     connection: &ConnectionArgs,
     global: &GlobalArgs,
 ) -> Result<(), Failure> {
-    let files = project_bridges(project, global.screen())?;
+    let screen = global.screen();
+    let skills = served_skills(project, screen)?;
     record_places(project, connection, global).await;
-    let Some(address) = channels else {
-        if !project.file.channels.is_empty() {
-            global.screen().note(
-                "note",
-                "the channels are not running here: pass `--channels ADDRESS` on one host",
-            );
-        }
-        if files.is_empty() {
-            return Err(Failure::Usage(format!(
-                "`{}` has no MCP server or HTTP API",
-                project.source.path.display()
-            )));
-        }
-        return serve(files, &connection.connection_settings(global)?).await;
-    };
-    let settings = connection.connection_settings(global)?;
-    let channels = project_channels::serve(project, address, settings.connect().await?, global);
-    if files.is_empty() {
-        return channels.await;
+    if channels.is_none() && !project.file.channels.is_empty() {
+        screen.note(
+            "note",
+            "the channels are not running here: pass `--channels ADDRESS` on one host",
+        );
     }
-    // Calls that are running must finish even if the channels fail.
-    let stop = CancellationToken::new();
-    let channels = async {
-        let _stop_tools = stop.clone().drop_guard();
-        Ok(channels.await)
+    if channels.is_none() && skills.is_empty() {
+        return Err(Failure::Usage(format!(
+            "`{}` has no MCP server or HTTP API",
+            project.source.path.display()
+        )));
+    }
+    let settings = Settings {
+        file: project.source.path.clone(),
+        login: connection.login(global)?,
+        state: None,
+        scope: Scope::Bridges,
+        withholds_aws: false,
     };
-    tokio::try_join!(channels, serve_until(files, &settings, &stop))?.0
+    let stop = Stop::on_signals()?;
+    workers::prepare();
+    let worker = settings.login.connect().await?;
+    tracing::info!(skills = skills.join(", "), "{READY}");
+    let channels = async {
+        let Some(address) = channels else {
+            return Ok(());
+        };
+        // Calls that are running must finish even if the channels fail.
+        let _stop_tools = stop.graceful_token().drop_guard();
+        project_channels::serve(project, address, worker.clone(), global).await
+    };
+    let tools = Box::pin(runner::run(settings, worker.clone(), screen, &stop));
+    tokio::join!(Box::pin(channels), tools).0
 }
 
 /// Tells policy where this host has the project. A denied folder stays closed even if that fails.
@@ -174,115 +151,37 @@ async fn record_places(project: &Project, connection: &ConnectionArgs, global: &
     }
 }
 
-fn project_bridges(project: &Project, screen: Screen) -> Result<Vec<BridgeFile>, Failure> {
-    let mut files = Vec::new();
+/// Fails if a server could not start on this host.
+fn served_skills(project: &Project, screen: Screen) -> Result<Vec<String>, Failure> {
+    let mut skills = Vec::new();
     for entry in project.entries().filter(Entry::has_server) {
         let server = entry.skills().and_then(|it| entry.server(&it));
         match server.map_err(|problem| project.source.failure(&[problem]))? {
-            Server::Bridge(bridge) => files.push(bridge),
+            Server::Bridge(file) => skills.extend(
+                file.skills
+                    .iter()
+                    .map(|it| format!("{}@{}", it.key, it.version)),
+            ),
             Server::Functions(_) => screen.note(
                 "note",
-                &format!("`{}` is not served here: deploy its worker as the guide to skill projects describes", entry.name),
+                &format!(
+                    "`{}` is not served here: `controlplane service runner` also runs functions",
+                    entry.name
+                ),
             ),
         }
     }
-    Ok(files)
+    Ok(skills)
 }
 
-async fn serve(files: Vec<BridgeFile>, settings: &ConnectionSettings) -> Result<(), Failure> {
-    let stop = Stop::on_signals()?;
-    serve_until(files, settings, &stop.graceful_token()).await
-}
-
-async fn serve_until(
-    files: Vec<BridgeFile>,
-    settings: &ConnectionSettings,
-    stop: &CancellationToken,
-) -> Result<(), Failure> {
+async fn serve(files: Vec<BridgeFile>, login: &WorkerLogin) -> Result<(), Failure> {
+    let stop = Stop::on_signals()?.graceful_token();
     let bridge =
         Bridge::new(files).map_err(|error: BridgeFileError| Failure::Usage(error.to_string()))?;
-    logging::start(LOG_FILTER, LogFormat::Text);
-    tokio::spawn(rotate_credentials());
-    let worker = settings.connect().await?;
+    workers::prepare();
+    let worker = login.connect().await?;
     let skills: Vec<String> = bridge.served_skills().collect();
     tracing::info!(skills = skills.join(", "), "{READY}");
-    let served = bridge
-        .serve(&worker, settings.workspace.as_str(), stop)
-        .await;
+    let served = bridge.serve(&worker, login.workspace.as_str(), &stop).await;
     served.map_err(|error| Failure::Other(anyhow::Error::new(error)))
-}
-
-async fn rotate_credentials() {
-    match Store::from_environment().rotate().await {
-        Ok(None) => {}
-        Ok(Some(files)) => {
-            tracing::info!(files, "the credential store now needs only its first key");
-        }
-        Err(error) => tracing::warn!(%error, "cannot check the keys of the credential store"),
-    }
-}
-
-impl ConnectionSettings {
-    async fn connect(&self) -> Result<Worker, Failure> {
-        let worker = Worker::connect_with(
-            &self.url,
-            &self.user,
-            &self.password,
-            Limits::default(),
-            self.tls.clone(),
-        );
-        worker.await.map_err(|error| {
-            Failure::unreachable("cannot reach the broker", anyhow::Error::new(error))
-        })
-    }
-}
-
-impl ConnectionArgs {
-    fn connection_settings(&self, global: &GlobalArgs) -> Result<ConnectionSettings, Failure> {
-        let context = match global.context() {
-            Ok(context) => Some(context),
-            Err(_) if self.nats_url.is_some() && self.workspace.is_some() => None,
-            Err(failure) => return Err(failure),
-        };
-        let known = context.as_ref();
-        let url = self
-            .nats_url
-            .clone()
-            .or_else(|| Some(known?.nats_url.clone()));
-        let url = url.filter(|url| !url.is_empty()).ok_or_else(|| {
-            Failure::Usage(
-                "the context has no broker URL: specify one with `--nats-url`".to_owned(),
-            )
-        })?;
-        let own = known.and_then(|context| context.worker.as_ref());
-        let file = self.nats_password_file.as_ref();
-        let file = file.or_else(|| own.map(|worker| &worker.password_file));
-        let password = match file {
-            Some(file) => fs::read_to_string(file).map_err(|error| {
-                Failure::Usage(format!("cannot read `{}`: {error}", file.display()))
-            })?,
-            None => String::new(),
-        };
-        let user = self.nats_user.clone().or_else(|| Some(own?.user.clone()));
-        let tls = if self.nats_tls.is_default() {
-            known.map_or_else(NatsTls::default, |context| context.nats_tls.clone())
-        } else {
-            self.nats_tls.clone()
-        };
-        let tls = tls.options()?;
-        let workspace = self
-            .workspace
-            .clone()
-            .or_else(|| Some(known?.workspace.clone()));
-        Ok(ConnectionSettings {
-            url,
-            user: user.unwrap_or_else(|| WORKER.to_owned()),
-            password: password.trim_end().to_owned(),
-            tls: Tls {
-                ca_file: tls.ca_file,
-                client: tls.client,
-            },
-            workspace: workspace.unwrap_or_else(WorkspaceId::global),
-        })
-    }
 }

@@ -176,7 +176,8 @@ pub struct BrokerConfigArgs {
     /// principals file, gets a user `worker-<workspace>` that serves all of its skills
     #[arg(long = "workspace", default_value = "demo", value_name = "WORKSPACE")]
     workspaces: Vec<WorkspaceId>,
-    /// Entry point that the user `worker` serves, as in `entryPoint: nats:<name>`; may be repeated
+    /// Restrict the user `worker` to this entry point, as in `entryPoint: nats:<name>`; may be repeated [default: all
+    /// skills of its workspace]
     #[arg(long, value_name = "NAME")]
     serves: Vec<String>,
     /// Principals file that intake and the projector read; each principal in it can connect over NATS
@@ -216,7 +217,7 @@ pub fn broker_config(args: &BrokerConfigArgs) -> Result<(), Failure> {
         inboxes: principals.workspaces(),
         streams: args.streams,
         workspace: args.workspaces.first().context("specify `--workspace`")?,
-        entry_points: Some(&args.serves),
+        entry_points: Some(args.serves.as_slice()).filter(|it| !it.is_empty()),
         workers,
         events_reader: args.events_reader.clone(),
     };

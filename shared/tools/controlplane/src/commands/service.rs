@@ -3,12 +3,15 @@
 //! The binary dispatches on the name that it was invoked as. Invoked as `planner`, it runs only the planner. As a
 //! result, `ps` and `top` show each service by name, and a link with that name works like a dedicated binary.
 
+mod runner;
+
 use std::{env, fs, os::unix::process::CommandExt as _, path::Path, process::ExitCode};
 
 use client::failure::Failure;
 use contracts::event::Service;
 use edge::serve::{self, usage};
 use local::up::child::current_executable;
+use terminal::session::GlobalArgs;
 
 /// A service. It reads its settings from the environment and runs until SIGTERM or Ctrl-C.
 #[derive(Debug, clap::Subcommand)]
@@ -31,6 +34,8 @@ pub enum Command {
     /// Send notifications about pending work and failures
     #[command(disable_help_flag = true)]
     Notifier(ServiceArgs),
+    /// Run the MCP servers, HTTP APIs and functions of a project file, and follow `apply`
+    Runner(Box<runner::Args>),
 }
 
 /// The arguments after the service name. The service handles them as if it had been invoked directly.
@@ -65,7 +70,7 @@ pub async fn run(service: Service) -> ExitCode {
 }
 
 /// Replaces this process with a service, or handles the arguments after the service name.
-pub fn exec_service(command: Command) -> Result<ExitCode, Failure> {
+pub async fn exec_service(command: Command, global: &GlobalArgs) -> Result<ExitCode, Failure> {
     let (service, ServiceArgs { words }) = match command {
         Command::Intake(words) => (Service::Intake, words),
         Command::Planner(words) => (Service::Planner, words),
@@ -73,6 +78,11 @@ pub fn exec_service(command: Command) -> Result<ExitCode, Failure> {
         Command::Executor(words) => (Service::Executor, words),
         Command::Projector(words) => (Service::Projector, words),
         Command::Notifier(words) => (Service::Notifier, words),
+        Command::Runner(args) => {
+            return Box::pin(runner::run(*args, global))
+                .await
+                .map(|()| ExitCode::SUCCESS);
+        }
     };
     if let Some(exit_code) = usage::handle_arguments(service, words) {
         return Ok(exit_code);

@@ -6,7 +6,9 @@ use client::{api::Api, calls, failure::Failure};
 use contracts::{
     hold::HoldScope,
     ids::SkillKey,
-    operations::{action::ActionSummary, approval, execution, hold, incident},
+    operations::{
+        action::ActionSummary, approval, execution, health::RunnerStatus, hold, incident,
+    },
     registry::OperationName,
 };
 use local::up::{
@@ -16,7 +18,9 @@ use local::up::{
 use ops::doctor::{
     backup,
     finding::{self, Finding},
+    runners,
 };
+use project::{record::Record, restrictions::IN_EFFECT};
 use serde::{Serialize, de::DeserializeOwned};
 use serde_json::{Value, json};
 use skills::entry_point::is_reserved;
@@ -35,7 +39,11 @@ struct Report {
     url: String,
     workspace: String,
     project: Option<Status>,
+    /// Whether only the restrictions of an edit are in effect.
+    has_incomplete_edit: bool,
     tools: BTreeMap<SkillKey, Tools>,
+    /// Absent if they are unknown, or the caller may not read them.
+    runners: Option<Vec<RunnerStatus>>,
     /// Absent if the context has no access to the log.
     backup: Option<Finding>,
     /// Each of these is absent if the caller may not read it.
@@ -56,6 +64,8 @@ struct Tools {
     count: u64,
     is_unserved: bool,
     has_changed: bool,
+    #[serde(skip)]
+    is_in_project: bool,
 }
 
 pub async fn run(global: &GlobalArgs) -> Result<(), Failure> {
@@ -115,11 +125,17 @@ async fn print_report(global: &GlobalArgs) -> Result<(), Failure> {
     };
     let policy = calls::policy(api, None, None).await.ok();
     let bundle = policy.as_ref().map(|it| &it.bundle);
+    let record = bundle.map(Record::of).unwrap_or_default();
+    for (key, tools) in &mut tools {
+        tools.is_in_project = record.skills().any(|it| it == key);
+    }
     let report = Report {
         url: api.console_url(""),
         workspace: api.workspace.to_string(),
         project: saved.map(|it| it.current(&data, bundle)),
+        has_incomplete_edit: bundle.is_some_and(|it| it.pending.is_some()),
         tools,
+        runners: runners::list(api).await,
         backup: backup::summary(&global.context()?).await,
         trial: policy.map(|it| it.bundle.trial),
         holds: query(api, OperationName::HoldList, json!({})).await?,
@@ -170,6 +186,9 @@ impl Report {
                     .lines()
                     .map(|it| screen.waiting(&screen.labeled("", it))),
             );
+        } else if self.has_incomplete_edit {
+            let text = format!("an edit is incomplete, but {IN_EFFECT}: see `controlplane diff`");
+            lines.push(screen.waiting(&screen.labeled("project", &text)));
         }
         if let Some(warning) = self
             .trial
@@ -178,31 +197,12 @@ impl Report {
         {
             lines.push(screen.waiting(&screen.labeled("warning", &warning)));
         }
-        for (index, (name, tools)) in self.tools.iter().enumerate() {
-            let state = match (tools.is_unserved, tools.has_changed) {
-                (true, _) if self.project.is_some() => {
-                    ", still starting; if this lasts, see `.control-plane/logs`"
-                }
-                (true, _) => ", but nothing serves them: see `controlplane doctor`",
-                (false, true) => {
-                    ", some changed by the server: review them with `controlplane check --update`"
-                }
-                (false, false) => "",
-            };
-            let topic = if index == 0 { "tools" } else { "" };
-            lines.push(screen.labeled(
-                topic,
-                &format!("{name}: {}{state}", count(tools.count, "tool")),
-            ));
-        }
-        if let Some(backup) = &self.backup {
-            let line = screen.labeled("backup", &backup.to_string());
-            lines.push(match backup.state {
-                finding::State::Well => line,
-                finding::State::Warning | finding::State::Unknown => screen.waiting(&line),
-                finding::State::Wrong => screen.alert(&line),
-            });
-        }
+        lines.extend(self.render_tools(screen));
+        lines.extend(
+            self.backup
+                .iter()
+                .map(|it| render_finding(screen, "backup", it)),
+        );
         for hold in self.holds.iter().flat_map(|it| &it.holds) {
             let advice = if hold.scope == HoldScope::Restore {
                 "review it with `controlplane hold lift --restore`"
@@ -239,6 +239,48 @@ impl Report {
         lines.join("\n")
     }
 
+    fn render_tools(&self, screen: Screen) -> Vec<String> {
+        let all = self.runners.as_deref().unwrap_or_default();
+        let is_explained = |name| {
+            all.iter()
+                .filter_map(|it| it.tools.get(name))
+                .any(|it| it.reason.is_some())
+        };
+        let mut lines = Vec::new();
+        for (name, tools) in &self.tools {
+            let state = match (tools.is_unserved, tools.has_changed) {
+                (true, _) if is_explained(name) => ", not running",
+                (true, _) if self.project.is_some() => {
+                    ", still starting; if this lasts, see `.control-plane/logs`"
+                }
+                (true, _) if tools.is_in_project && all.is_empty() => {
+                    ", but nothing serves them: run `controlplane service runner` in a copy of the project"
+                }
+                (true, _) => ", but nothing serves them: see `controlplane doctor`",
+                (false, true) => {
+                    ", some changed by the server: review them with `controlplane check --update`"
+                }
+                (false, false) => "",
+            };
+            let topic = if lines.is_empty() { "tools" } else { "" };
+            lines.push(screen.labeled(
+                topic,
+                &format!("{name}: {}{state}", count(tools.count, "tool")),
+            ));
+        }
+        // Under `up`, the state of the project file already explains why a running tool differs from it.
+        let has_edit = self
+            .project
+            .as_ref()
+            .is_some_and(|it| it.state != State::Applied);
+        let is_redundant = |it: &Finding| has_edit && it.state == finding::State::Warning;
+        let findings = runners::evaluate(all)
+            .into_iter()
+            .filter(|it| !is_redundant(it));
+        lines.extend(findings.map(|it| render_finding(screen, "runner", &it)));
+        lines
+    }
+
     fn render_waiting(&self, screen: Screen) -> Vec<String> {
         let mut lines = Vec::new();
         if let Some(number @ 1..) = self.awaiting_accounts {
@@ -269,5 +311,14 @@ impl Report {
             }
         }
         lines
+    }
+}
+
+fn render_finding(screen: Screen, topic: &str, finding: &Finding) -> String {
+    let line = screen.labeled(topic, &finding.to_string());
+    match finding.state {
+        finding::State::Well => line,
+        finding::State::Warning | finding::State::Unknown => screen.waiting(&line),
+        finding::State::Wrong => screen.alert(&line),
     }
 }

@@ -7,8 +7,13 @@ use std::{
 };
 
 use anyhow::{Context as _, bail};
-use client::{context::Context, failure::Failure};
-use contracts::{bundle::DEVELOPMENT, canonical::Digest, ids::SkillKey, manifest::SkillManifest};
+use client::failure::Failure;
+use contracts::{
+    bundle::DEVELOPMENT,
+    canonical::Digest,
+    ids::{SkillKey, SkillVersion},
+    manifest::SkillManifest,
+};
 use ops::manifest::development_manifest;
 use serde::Deserialize;
 use serde_json::Value;
@@ -19,6 +24,7 @@ use tokio::{
 };
 
 use super::Project;
+use crate::worker_login::WorkerLogin;
 
 /// Distinguishes the description from anything else that the skill prints.
 const MARKER: &str = "control-plane-skill:";
@@ -35,37 +41,33 @@ impl Description {
     /// Returns the unsigned manifest. `code` is the digest of the sources.
     pub fn manifest(&self, version: &str, code: Digest) -> Result<SkillManifest, Failure> {
         let key = self.key.as_str();
-        // The SDKs derive the same entry point from the key.
-        let entry_point = format!("nats:{}", key.replace('.', "-"));
+        let entry_point = format!("nats:{}", entry_point(&self.key));
         let mut metadata = self.metadata.clone();
         bridge::proposal::complete_functions(&mut metadata);
         development_manifest((key, version), DEVELOPMENT, (&entry_point, code), &metadata)
     }
 }
 
+/// Returns the name of the entry point that the SDKs derive from a key.
+pub(crate) fn entry_point(key: &SkillKey) -> String {
+    key.as_str().replace('.', "-")
+}
+
 pub struct WorkerProcess(Child);
 
 impl WorkerProcess {
     /// Starts the worker. It receives no calls until [`Self::serve`], and is killed if it is dropped. Without a
-    /// context, it can only describe itself.
+    /// login, it can only describe itself. With a version, it returns the calls that were planned for another one.
     pub async fn start(
         project: &Project,
-        context: Option<&Context>,
+        login: Option<&WorkerLogin>,
+        version: Option<&SkillVersion>,
     ) -> anyhow::Result<(Self, Description)> {
         let mut command = project.worker_command();
         command.env("CONTROL_PLANE_DESCRIBE", MARKER);
-        if let Some(context) = context {
-            let ca_file = context.nats_tls.ca_file.iter();
-            command
-                .env("CONTROL_PLANE_NATS_URL", &context.nats_url)
-                .env("CONTROL_PLANE_WORKSPACE", context.workspace.as_str())
-                .envs(ca_file.map(|it| ("CONTROL_PLANE_NATS_CA_FILE", it)));
-        }
-        if let Some(user) = context.and_then(|it| it.worker.as_ref()) {
-            command.env("CONTROL_PLANE_NATS_USER", &user.user).env(
-                "CONTROL_PLANE_NATS_PASSWORD_FILE",
-                std::path::absolute(&user.password_file)?,
-            );
+        command.envs(version.map(|it| ("CONTROL_PLANE_SKILL_VERSION", it.as_str())));
+        if let Some(login) = login {
+            login.pass_to(&mut command);
         }
         // In a process group of its own, Ctrl-C does not interrupt the programs that a handler is running.
         let mut child = command

@@ -62,7 +62,7 @@ impl<'a> Connections<'a> {
         Ok(Self {
             directory,
             admin: Api::new(&plane.context, Role::Admin.as_str(), ApiTransport::Http)?,
-            servers: Servers::of_connections(directory, children.new_group()),
+            servers: Servers::load(directory, children.new_group()),
             requests,
             position: None,
         })

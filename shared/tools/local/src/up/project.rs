@@ -4,6 +4,7 @@
 //! * [`prepared`]: everything that an edit needs, checked before anything changes
 //! * `confirmation`: asks a person before an edit loosens anything; `answer`: reads their answer in the terminal
 //! * [`host`]: the local key and tokens; `relocation`: a project after a restore
+//! * `runner`: starts the process that runs the tools
 //! * `channels`: runs the project's channels; `approvals`: their votes; `schedules`: those edited while `up` was stopped
 //! * `watch`: detects edits; [`status`]: the outcome of the last one; `applied`: the last version that took effect
 
@@ -16,6 +17,7 @@ pub mod host;
 pub mod pinning;
 pub mod prepared;
 pub(super) mod relocation;
+mod runner;
 pub(super) mod schedules;
 pub mod sign_in;
 pub mod status;
@@ -51,12 +53,11 @@ use self::{
     confirmation::{Confirmations, Decision},
     host::LocalHost,
     prepared::Prepared,
+    runner::LocalRunner,
     status::{State, Status},
     watch::Watch,
 };
-use super::{
-    Args, LocalControlPlane, child::Children, directory::Directory, identities, servers::Servers,
-};
+use super::{Args, LocalControlPlane, child::Children, directory::Directory, identities};
 
 const TOPIC: &str = "project";
 
@@ -151,7 +152,7 @@ pub struct Reloader<'a> {
     admin: Api,
     submitter: Api,
     confirmations: Confirmations,
-    servers: Servers<'a>,
+    runner: LocalRunner<'a>,
     channels: LocalChannels<'a>,
     connections: Endpoint,
     watch: Watch,
@@ -185,7 +186,7 @@ impl<'a> Reloader<'a> {
             admin: api(Role::Admin)?,
             submitter: api(Role::Submitter)?,
             confirmations: Confirmations::new(api(Role::Submitter)?, api(Role::Approver)?, screen),
-            servers: Servers::of_project(directory, children.new_group(), plane),
+            runner: LocalRunner::new(directory, startup.file.clone(), plane, children.new_group()),
             channels: LocalChannels::new(directory, plane.channels.clone(), screen),
             connections: plane.connections.clone(),
             watch: startup.watch.clone(),
@@ -201,8 +202,10 @@ impl<'a> Reloader<'a> {
     /// Applies the file unless it needs a confirmation. Otherwise, the tools of its last version are served.
     pub async fn start(&mut self, startup: Startup) -> Option<Plan> {
         let plan = self.reload(startup.checked, startup.consent).await;
-        self.channels.start_saved().await;
-        self.servers.start_saved().await;
+        if plan.is_none() {
+            self.channels.start_saved().await;
+            self.runner.run_applied(self.position.as_ref()).await;
+        }
         plan
     }
 
@@ -230,7 +233,7 @@ impl<'a> Reloader<'a> {
     pub async fn stop(mut self) {
         status::clear(self.directory);
         self.channels.stop().await;
-        self.servers.stop().await;
+        self.runner.stop().await;
     }
 
     async fn reload(&mut self, checked: Option<Project>, consent: Consent) -> Option<Plan> {
@@ -242,7 +245,7 @@ impl<'a> Reloader<'a> {
                 let withdrawn = self.confirmations.withdraw().await;
                 withdrawn.unwrap_or_else(|failure| self.screen.failure(&failure));
             }
-            if !self.servers.saved().is_empty() {
+            if !self.runner.applied_tools().is_empty() {
                 self.report("the file is missing, so its last version stays in effect");
             }
             return None;
@@ -284,6 +287,8 @@ impl<'a> Reloader<'a> {
         let mut project = checked.map_or_else(|| Project::load(&self.file), Ok)?;
         self.text = Some(project.source.digest());
         self.watch.set_referenced(project.referenced_paths());
+        self.watch
+            .set_code(project.function_directories().into_values().collect());
         let result = Box::pin(self.apply_project(&mut project, consent)).await;
         if matches!(result, Err(Interruption::Failed(_))) {
             self.restrict(&project).await;
@@ -348,7 +353,8 @@ impl<'a> Reloader<'a> {
         let is_outdated = replaced.is_some_and(|it| it.has_content_of(project));
         // The first start of a project lists nothing.
         let mut is_listed = workspace.bundle.project.is_none() && consent != Consent::Ask;
-        if project.unpinned().next().is_some() {
+        let undescribed = pinning::describe_edited_code(project, &workspace, self.screen).await;
+        if project.unpinned().next().is_some() || !undescribed.is_empty() {
             self.restrict(project).await;
             // Pinning runs the server's command.
             self.confirm(&changes::before_pinning(project, &workspace), consent)
@@ -357,8 +363,14 @@ impl<'a> Reloader<'a> {
             consent = Consent::Given;
             // A sign-in can take minutes, and must not delay the next edit.
             let edits = self.watch.without_lock();
+            let pinning = async {
+                for directory in &undescribed {
+                    pinning::describe_functions(directory, self.screen).await?;
+                }
+                pinning::pin(project, pinning::Which::Unpinned, self.screen).await
+            };
             let pinned = tokio::select! {
-                pinned = pinning::pin(project, pinning::Which::Unpinned, self.screen) => pinned,
+                pinned = pinning => pinned,
                 () = edits.changed() => return Err(Interruption::Superseded),
             };
             self.watch.mark_lock_seen();
@@ -490,8 +502,10 @@ impl<'a> Reloader<'a> {
         let mut destinations = prepared.destinations.clone();
         approvals::add_destinations(&mut destinations, project, &self.admin.workspace)?;
         prepared::save_destinations(self.directory, &destinations)?;
-        // Meanwhile, calls wait for a worker, and do not reach the server of another version.
-        self.servers.stop_replaced(&prepared.servers).await;
+        if !prepared.servers.is_empty() {
+            // It starts while the tools are installed.
+            self.runner.start()?;
+        }
         let host = LocalHost {
             directory: self.directory,
             screen: self.screen,
@@ -508,13 +522,17 @@ impl<'a> Reloader<'a> {
         let result = applier
             .run()
             .await
-            .and_then(|()| self.servers.save(&prepared.servers))
             .and_then(|()| self.channels.save(project));
-        // A tool in the file replaces a connection with the same name.
-        let names = self.servers.saved().keys().cloned().collect();
-        self.connections.release(names).await;
+        if result.is_ok() {
+            // A tool in the file replaces a connection with the same name.
+            self.connections
+                .release(prepared.servers.keys().cloned().collect())
+                .await;
+        }
         self.channels.start_saved().await;
-        self.servers.start_saved().await;
+        if result.is_ok() {
+            self.runner.run_applied(self.position.as_ref()).await;
+        }
         result
     }
 

@@ -1,7 +1,6 @@
-//! The bridges and workers of a project, or of the connections. The data directory has the last confirmed version of each, so an invalid or
-//! unconfirmed edit does not keep the tools from returning after a restart.
+//! The bridges of the tools that were connected in the console. The data directory has the settings of each.
 
-use std::{collections::BTreeMap, ffi::OsString, path::PathBuf, time::Duration};
+use std::{collections::BTreeMap, path::PathBuf, time::Duration};
 
 use anyhow::Context as _;
 use client::{
@@ -17,15 +16,11 @@ use tokio::{
     time::{Instant, timeout_at},
 };
 
-use crate::{
-    skill_project,
-    up::{
-        LocalControlPlane,
-        bridges::{self, RunningBridge},
-        child::{ChildSpec, Children, current_executable},
-        directory::{Directory, make_private},
-        readiness::ReadinessCheck,
-    },
+use crate::up::{
+    bridges,
+    child::{ChildSpec, Children, current_executable},
+    directory::{Directory, make_private},
+    readiness::ReadinessCheck,
 };
 
 /// What a bridge logs once its server has started and it receives calls.
@@ -40,36 +35,15 @@ pub struct Servers<'a> {
     directory: &'a Directory,
     /// Where `saved` is stored.
     file: PathBuf,
-    /// The start of the names of the processes and their files.
-    kind: &'static str,
     /// The origin of each server's group. It has no processes itself.
     parent: Children,
     saved: ServerMap,
     running: BTreeMap<SkillKey, Children>,
-    /// Those of `--bridge`. The project takes over their skills if it has the same names.
-    others: Vec<RunningBridge>,
-    withholds_aws: bool,
 }
 
 impl<'a> Servers<'a> {
-    pub fn of_project(
-        directory: &'a Directory,
-        parent: Children,
-        plane: &LocalControlPlane,
-    ) -> Self {
-        Self {
-            others: plane.bridges.clone(),
-            withholds_aws: plane.withholds_aws,
-            ..Self::load(directory, directory.project_servers(), "tool", parent)
-        }
-    }
-
-    pub fn of_connections(directory: &'a Directory, parent: Children) -> Self {
+    pub fn load(directory: &'a Directory, parent: Children) -> Self {
         let file = directory.connections().join("servers.json");
-        Self::load(directory, file, "connection", parent)
-    }
-
-    fn load(directory: &'a Directory, file: PathBuf, kind: &'static str, parent: Children) -> Self {
         let saved = read_json(&file).unwrap_or_else(|error| {
             parent.screen().note("warning", &format!("{error:#}"));
             None
@@ -77,12 +51,9 @@ impl<'a> Servers<'a> {
         Self {
             directory,
             file,
-            kind,
             parent,
             saved: saved.unwrap_or_default(),
             running: BTreeMap::new(),
-            others: Vec::new(),
-            withholds_aws: false,
         }
     }
 
@@ -119,11 +90,6 @@ impl<'a> Servers<'a> {
     /// Starts the saved servers that are not running. One that fails is restarted like any other child.
     pub async fn start_saved(&mut self) {
         let screen = self.parent.screen();
-        let is_replaced =
-            |it: &mut RunningBridge| it.skills.iter().any(|key| self.saved.contains_key(key));
-        for bridge in self.others.extract_if(.., is_replaced) {
-            bridge.stop.cancel();
-        }
         let mut started = Vec::new();
         for (name, server) in self
             .saved
@@ -157,35 +123,29 @@ impl<'a> Servers<'a> {
     }
 
     fn start(&self, name: &SkillKey, server: &Server) -> Result<Children, Failure> {
-        let label = format!("{}-{name}", self.kind);
-        let mut arguments: Vec<OsString> =
-            vec!["--context".into(), self.directory.context().into()];
-        let ready = match server {
-            Server::Bridge(bridge) => {
-                let file = self.directory.run().join(format!("{label}.bridge.json"));
-                write_private_json(&file, bridge)
-                    .with_context(|| format!("cannot write `{}`", file.display()))?;
-                arguments.extend(["bridge".into(), bridges::kind(bridge).into(), file.into()]);
-                SUBSCRIBED
-            }
-            Server::Functions(code) => {
-                arguments.extend(["skill".into(), "dev".into(), code.into()]);
-                skill_project::READY
-            }
+        let Server::Bridge(bridge) = server else {
+            return Err(Failure::Unsuccessful(format!(
+                "the connection `{name}` has no server"
+            )));
         };
-        // A bridge passes on only the variables that its file specifies.
-        let withholds_aws = self.withholds_aws && matches!(server, Server::Functions(_));
+        let label = format!("connection-{name}");
+        let file = self.directory.run().join(format!("{label}.bridge.json"));
+        write_private_json(&file, bridge)
+            .with_context(|| format!("cannot write `{}`", file.display()))?;
+        let context = self.directory.context();
+        let kind = bridges::kind(bridge);
         let program = current_executable()?;
         let spec = ChildSpec::new(
             self.directory,
             &label,
-            ReadinessCheck::Logged(ready),
+            ReadinessCheck::Logged(SUBSCRIBED),
             move || {
                 let mut command = Command::new(&program);
-                command.args(&arguments);
-                if withholds_aws {
-                    skill_project::remove_aws_credentials(&mut command);
-                }
+                command
+                    .arg("--context")
+                    .arg(&context)
+                    .args(["bridge", kind])
+                    .arg(&file);
                 command
             },
         );

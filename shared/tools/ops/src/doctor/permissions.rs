@@ -2,15 +2,27 @@
 
 use auth::principals::Document;
 use client::failure::Failure;
-use contracts::ids::WorkspaceId;
+use contracts::{
+    ids::WorkspaceId,
+    runner::{APPLIED_ROOT, CHECK_IN_ROOT},
+    subject::SKILL_ROOT,
+};
 use journal::{
     format_error_chain,
     jetstream::{BrokerInspector, UserAccess},
-    permissions::Permissions,
+    permissions::{Permissions, covers},
 };
 
-use super::{broker::Broker, finding::Finding, setup::Setup};
-use crate::users::{Passwords, UserInputs, user_permissions};
+use super::{
+    broker::Broker,
+    finding::{Finding, State},
+    setup::Setup,
+};
+use crate::users::{Passwords, UserInputs, WORKER, user_permissions};
+
+const REGENERATE: &str = "regenerate the broker configuration with `controlplane broker-config` and reload the broker; \
+     include `--principals`; in a cluster, repeat `cluster init` and `cluster join`; \
+     `controlplane up` does this on startup for its own broker";
 
 /// A broker user, with its required permissions and those that the broker reports.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -38,7 +50,7 @@ pub async fn check(setup: &Setup, broker: &Broker) -> Result<Vec<Finding>, Failu
     let inputs = UserInputs {
         streams: broker_info.streams,
         inboxes: principals.unwrap_or_default().workspaces(),
-        // Any workspace will do: it affects only the worker's permissions for skills, which are not checked here.
+        // The workspace of the user `worker` is unknown, so `check_worker` covers the subjects that depend on it.
         workspace: &WorkspaceId::global(),
         entry_points: Some(&[]),
         workers: setup
@@ -50,7 +62,11 @@ pub async fn check(setup: &Setup, broker: &Broker) -> Result<Vec<Finding>, Failu
         events_reader: None,
     };
     let mut users = Vec::new();
-    for (name, needs) in user_permissions(&inputs) {
+    for (name, mut needs) in user_permissions(&inputs) {
+        if name == WORKER {
+            needs.publish.retain(|it| !it.starts_with(CHECK_IN_ROOT));
+            needs.subscribe.retain(|it| !it.starts_with(APPLIED_ROOT));
+        }
         let Some(options) = setup.broker.options(&name)? else {
             continue;
         };
@@ -74,13 +90,40 @@ pub async fn check(setup: &Setup, broker: &Broker) -> Result<Vec<Finding>, Failu
             reported: actual,
         });
     }
-    Ok(evaluate(&users))
+    let mut findings = evaluate(&users);
+    if let Some(problem) = users
+        .iter()
+        .find(|it| it.name == WORKER)
+        .and_then(check_worker)
+    {
+        findings.retain(|it| it.state != State::Well);
+        findings.push(problem);
+    }
+    Ok(findings)
+}
+
+/// Checks that the user `worker` may serve skills and check in, in any workspace.
+fn check_worker(user: &User) -> Option<Finding> {
+    let ReportedPermissions::Granted(granted) = &user.reported else {
+        return None;
+    };
+    let reaches = |subjects: &[String], root: &str| {
+        let all = format!("{root}.*");
+        subjects
+            .iter()
+            .any(|it| it.starts_with(root) || covers(it, &all))
+    };
+    let lack = if !reaches(&granted.subscribe, SKILL_ROOT) {
+        "may not receive the calls of any skill"
+    } else if !reaches(&granted.publish, CHECK_IN_ROOT) {
+        "may not ask which tools are applied, so a runner starts none"
+    } else {
+        return None;
+    };
+    Some(Finding::problem(format!("`{WORKER}` {lack}"), REGENERATE))
 }
 
 pub fn evaluate(users: &[User]) -> Vec<Finding> {
-    const REGENERATE: &str = "regenerate the broker configuration with `controlplane broker-config` and reload the broker; \
-     include `--principals`; in a cluster, repeat `cluster init` and `cluster join`; \
-     `controlplane up` does this on startup for its own broker";
     let problems: Vec<Finding> = users
         .iter()
         .filter_map(|User { name, required: needs, reported: actual }| match actual {
@@ -138,18 +181,4 @@ fn describe_mismatch(needs: &Permissions, granted: &Permissions) -> Option<Strin
                 "can publish to `{open}`, which belongs to another service"
             ))
         })
-}
-
-/// Returns true if the pattern `wide` matches every subject that `narrow` matches.
-fn covers(wide: &str, narrow: &str) -> bool {
-    let mut narrow = narrow.split('.');
-    for wide in wide.split('.') {
-        match (wide, narrow.next()) {
-            (">", Some(_)) => return true,
-            ("*", Some(token)) if token != ">" => {}
-            (wide, Some(token)) if wide == token => {}
-            (_, _) => return false,
-        }
-    }
-    narrow.next().is_none()
 }

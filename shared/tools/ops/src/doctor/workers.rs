@@ -7,12 +7,18 @@ use contracts::{
     registry::OperationName,
 };
 
-use super::{finding::Finding, setup::Setup};
+use super::{finding::Finding, runners, setup::Setup};
 
 /// Whether a worker is connected for each skill. `None` if the broker does not report it.
 pub type Skills = BTreeMap<String, Option<bool>>;
 
 pub async fn check(setup: &Setup) -> Vec<Finding> {
+    let mut findings = check_skills(setup).await;
+    findings.extend(runners::check(setup).await);
+    findings
+}
+
+async fn check_skills(setup: &Setup) -> Vec<Finding> {
     let Some(api) = setup.api("submitter") else {
         return Vec::new();
     };
@@ -80,7 +86,7 @@ pub fn evaluate(skills: &Skills) -> Vec<Finding> {
     if !unserved.is_empty() {
         findings.push(Finding::problem(
             format!("no worker is connected for {}", unserved.join(", ")),
-            "start the worker; if it is running, check its log for broker authentication errors",
+            "start the worker, or `controlplane service runner` for a project; if it is running, check that `broker-config --serves` includes its entry point, and its log for authentication errors",
         ));
     }
     if !unreported.is_empty() {

@@ -15,9 +15,11 @@ use bridge::{
 };
 use client::{failure::Failure, input::InputText};
 use contracts::{
+    canonical::Digest,
     facts::facts_digest,
     ids::{SkillKey, SkillVersion},
     manifest::{CALLER_ENTRY_POINT, SkillManifest},
+    runner::RecordedTool,
     task::STORE_PREFIX,
 };
 use serde::{Deserialize, Serialize};
@@ -179,13 +181,23 @@ impl Entry<'_> {
     }
 
     fn versioned(&self, mut manifest: SkillManifest) -> Skills {
-        let content = facts_digest(&(self.digest(), &manifest.metadata, &manifest.artifact));
-        let version = SkillIdentity::development(self.name, content).version;
+        let version = functions_version(self.name, self.digest(), &manifest);
         manifest.skill.version = version.to_string();
         Skills {
             version,
             manifests: vec![manifest],
             bridge: None,
+        }
+    }
+
+    pub fn record(&self, skills: &Skills) -> RecordedTool {
+        let manifests = skills.manifests.iter();
+        RecordedTool {
+            entry: self.digest(),
+            version: skills.version.clone(),
+            skills: manifests
+                .filter_map(|it| it.skill.key.parse().ok())
+                .collect(),
         }
     }
 
@@ -223,6 +235,12 @@ impl Entry<'_> {
         Bridge::new([file.clone()]).map_err(|error| self.problem("", error))?;
         Ok(Server::Bridge(file))
     }
+}
+
+/// Returns the version of a tool that a manifest describes, given the digest of its entry.
+pub fn functions_version(name: &SkillKey, entry: Digest, manifest: &SkillManifest) -> SkillVersion {
+    let content = facts_digest(&(entry, &manifest.metadata, &manifest.artifact));
+    SkillIdentity::development(name, content).version
 }
 
 fn read_manifest(file: &Path) -> Result<SkillManifest, Failure> {

@@ -6,7 +6,13 @@ use std::{mem, net::SocketAddr, path::PathBuf, pin::pin};
 
 use anyhow::Context as _;
 use channels::{Channel, Endpoint, Running};
-use client::{api::Api, context::Context, failure::Failure, feed::Feed, retry::RetryLimits};
+use client::{
+    api::Api,
+    context::Context,
+    failure::Failure,
+    feed::Feed,
+    retry::{Backoff, RetryLimits},
+};
 use contracts::{
     bundle::Bundle,
     event::EventName,
@@ -46,17 +52,19 @@ pub(super) async fn serve(
             project.file_name()
         )));
     };
-    let api = Api::token_client(&context, &token(project, &name)?)?
-        .identify()
-        .await?;
+    let client = Api::token_client(&context, &token(project, &name)?)?;
     let stop = Stop::on_signals()?;
+    let screen = global.screen();
+    let warn = |failure: &Failure, _| screen.note("warning", &failure.chain());
+    let identified = RetryLimits::FOREVER.retry(|| client.clone().identify(), warn);
+    let api = stop.run_until_stopped(identified).await?;
     let listener = TcpListener::bind(address)
         .await
         .with_context(|| format!("cannot listen on {address}"))?;
     let mut channels = SharedChannels {
         project: project.clone(),
         context,
-        screen: global.screen(),
+        screen,
         worker,
         endpoint: Endpoint::default(),
         url: format!("http://{}", listener.local_addr().unwrap_or(address)),
@@ -86,7 +94,13 @@ impl SharedChannels {
             format!("/v1/events?type={}", EventName::PolicyActivated),
             false,
         );
-        feed.connect().await?;
+        let mut backoff = Backoff::default();
+        while let Err(failure) = feed.connect().await {
+            if !failure.is_transient() {
+                return Err(failure);
+            }
+            backoff.wait().await;
+        }
         // The stream keeps an unfinished read alive when a file changes.
         let mut activations = pin!(stream::unfold(feed, async |mut feed| {
             let position = feed.next().await.map(|_| feed.position());

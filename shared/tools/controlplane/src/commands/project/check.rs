@@ -61,11 +61,11 @@ async fn load(args: &Args, global: &GlobalArgs) -> Result<Project, Failure> {
         .await?;
     }
     let is_supervised = super::is_supervised(global, file);
-    // Under `up`, the worker keeps the manifest current.
+    // `up` keeps the manifest current.
     if args.locked && !is_supervised {
         pinning::require_current_functions(&project)?;
     } else if !is_supervised {
-        for directory in pinning::changed_functions(&project) {
+        for directory in pinning::changed_functions(&project).into_values() {
             pinning::describe_functions(&directory, notes).await?;
         }
     }

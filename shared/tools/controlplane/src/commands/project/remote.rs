@@ -6,7 +6,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use client::failure::Failure;
+use client::{calls, failure::Failure};
 use contracts::{
     bundle::{DEVELOPMENT, Trust},
     ids::PrincipalId,
@@ -17,7 +17,7 @@ use host::clock::{Ambient as _, System};
 use ops::keys;
 use project::{
     PRIVATE_DIRECTORY,
-    apply::{Applier, Host},
+    apply::{Applier, Host, work::Work},
     loaded::Project,
     plan::Plan,
     restrictions,
@@ -64,7 +64,7 @@ pub struct Apply {
     /// First make the workspace trust that key, and generate the key if its file does not exist
     #[arg(long, requires = "key")]
     trust: bool,
-    /// Absolute directory of the project on the hosts that run the tools, if `bridge project` cannot record it; repeatable
+    /// Absolute directory of the project on the hosts that run the tools [default: as the runners report it]; repeatable
     #[arg(long, value_name = "DIR", value_parser = parse_directory)]
     directory: Vec<String>,
     /// Skip the confirmation prompt; required with `--json` or without a terminal
@@ -81,6 +81,7 @@ struct Comparison {
     project: Project,
     workspace: Workspace,
     plan: Plan,
+    has_runner: bool,
 }
 
 impl Comparison {
@@ -105,7 +106,20 @@ impl Comparison {
                 directories.iter().cloned().collect(),
             );
         }
-        let plan = Plan::new(&project, &placed)?;
+        let runners = ops::doctor::runners::list(&session.api)
+            .await
+            .unwrap_or_default();
+        let reported = project::places::add_reported(&project, &runners, &mut placed.bundle);
+        let mut plan = Plan::new(&project, &placed)?;
+        let work =
+            calls::if_permitted(Work::find(&session.api, &project, &plan, &workspace).await)?;
+        let unfinished = work.map(|it| it.unfinished());
+        if unfinished.is_none() {
+            let warning = "you may not read the notification rules, so only the recorded versions are compared";
+            plan.warnings.push(warning.to_owned());
+        }
+        plan.changes
+            .extend(reported.into_iter().chain(unfinished.into_iter().flatten()));
         let screen = session.screen;
         screen.print_json_page(&json!({ "changes": plan.changes, "warnings": plan.warnings }));
         if workspace.bundle.pending_source() == Some(project.source.digest()) {
@@ -130,6 +144,7 @@ impl Comparison {
             project,
             workspace,
             plan,
+            has_runner: !runners.is_empty(),
         })
     }
 }
@@ -220,6 +235,7 @@ async fn apply_all(
         project,
         workspace,
         plan,
+        has_runner,
     } = Comparison::new(file, Location::Remote, &args.directory, global).await?;
     project::examples::verify(&project, &plan, System.now())?;
     let screen = session.screen;
@@ -257,16 +273,22 @@ async fn apply_all(
     // Even without changes, this finishes a run that was interrupted.
     applier.run().await?;
     // The next command must see the result.
-    client::calls::policy(&session.api, None, position.clone()).await?;
+    calls::policy(&session.api, None, position.clone()).await?;
     screen.print_result(&json!({ "applied": true, "position": position }), || {
-        let next = if plan.tools.is_empty() {
-            ""
-        } else if !project.file.channels.is_empty() {
-            ": on one host that can reach the broker, serve it with `controlplane bridge project --channels ADDRESS`"
-        } else {
-            ": on a host that can reach the broker, serve its MCP servers and APIs with `controlplane bridge project`"
-        };
-        format!("{}  {}{next}", screen.success("applied"), file.display())
+        let mut lines = vec![format!("{}  {}", screen.success("applied"), file.display())];
+        if !has_runner && project.entries().any(|it| it.has_server()) {
+            lines.push(screen.labeled(
+                "next",
+                "on a host with a copy of the project, run `controlplane service runner`",
+            ));
+        }
+        if !project.file.channels.is_empty() {
+            lines.push(screen.labeled(
+                "channels",
+                "on one host, run `controlplane bridge project --channels ADDRESS`",
+            ));
+        }
+        lines.join("\n")
     });
     Ok(())
 }
@@ -280,7 +302,7 @@ async fn trust(session: &Session, key: &Path) -> Result<(), Failure> {
             &format!("{}: keep it secret, and out of git", key.display()),
         );
     }
-    let active = client::calls::policy(&session.api, None, None).await?;
+    let active = calls::policy(&session.api, None, None).await?;
     let mut bundle = active.bundle;
     let mut added = keys::trusted_publisher(PUBLISHER, key)?;
     if !bundle.trust.is_development() || bundle.trust.publishers.is_empty() {
@@ -299,14 +321,14 @@ async fn trust(session: &Session, key: &Path) -> Result<(), Failure> {
         Some(known) => known.keys.extend(added.keys),
         None => publishers.push(added),
     }
-    let output = client::calls::activate_policy(
+    let output = calls::activate_policy(
         &session.api,
         bundle,
         Some(active.summary.hash),
         Some("Trust a publisher's key"),
     )
     .await?;
-    client::calls::policy(&session.api, None, output.position).await?;
+    calls::policy(&session.api, None, output.position).await?;
     session.screen.note(
         "trust",
         &format!(

@@ -9,10 +9,7 @@ use std::{
     time::Duration,
 };
 
-use client::{
-    context::{Context, DEFAULT_FILE},
-    failure::Failure,
-};
+use client::{context::DEFAULT_FILE, failure::Failure};
 use contracts::{
     canonical::Digest,
     ids::SkillKey,
@@ -20,8 +17,9 @@ use contracts::{
     registry::OperationName,
 };
 use local::{
-    skill_project::{Project, READY, process::WorkerProcess},
+    skill_project::{Project, process::WorkerProcess},
     up::{self, child::Children, directory::Directory},
+    worker_login::WorkerLogin,
 };
 use serde_json::{Map, Value, json};
 use terminal::{screen::Screen, session::GlobalArgs, stop::Stop};
@@ -56,7 +54,7 @@ pub struct Args {
 }
 
 pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
-    let project = Project::open(&args.directory)?;
+    let project = Project::open(&args.directory)?.lock()?;
     let stop = Stop::on_signals()?;
     let screen = global.screen();
     let data = Path::new(DEFAULT_FILE).with_file_name("");
@@ -106,7 +104,7 @@ async fn develop(
     let mut reloader = Reloader {
         project,
         installer,
-        context: global.context()?,
+        login: WorkerLogin::of(&global.context()?).absolute()?,
         screen: global.screen(),
         worker: None,
         is_stopping: false,
@@ -125,7 +123,7 @@ async fn develop(
 struct Reloader<'a> {
     project: &'a Project,
     installer: Installer,
-    context: Context,
+    login: WorkerLogin,
     screen: Screen,
     worker: Option<WorkerProcess>,
     /// Whether the worker has been signaled. A second signal would interrupt its calls.
@@ -176,7 +174,8 @@ impl Reloader<'_> {
     /// Replaces the worker, but only once the new code has started and its manifest is installed.
     async fn load(&mut self, digest: Digest) -> Result<SkillKey, Failure> {
         self.project.install_dependencies(self.screen).await?;
-        let (worker, description) = WorkerProcess::start(self.project, Some(&self.context)).await?;
+        let (worker, description) =
+            WorkerProcess::start(self.project, Some(&self.login), None).await?;
         let version = self
             .installer
             .install(
@@ -189,7 +188,10 @@ impl Reloader<'_> {
         self.worker.insert(worker).serve().await?;
         self.screen.note(
             "skill",
-            &format!("loaded {}@{version}; {READY}", description.key),
+            &format!(
+                "loaded {}@{version}; edit the code to reload it, or press Ctrl-C to stop",
+                description.key
+            ),
         );
         Ok(description.key)
     }

@@ -1,6 +1,6 @@
 //! Runs the project's channels in this process. The data directory has their last confirmed version, without secrets.
 
-use std::{collections::BTreeMap, fs, mem, path::PathBuf};
+use std::{collections::BTreeMap, mem, path::PathBuf};
 
 use anyhow::Context as _;
 use channels::{
@@ -13,14 +13,15 @@ use client::{
     secrets::{read_json, write_private_json},
 };
 use contracts::ids::ChannelName;
-use ops::users::WORKER;
 use project::{channels::Channels, loaded::Project};
 use serde::{Deserialize, Serialize};
 use terminal::screen::Screen;
-use worker::{Limits, Tls, Worker};
 
 use super::approvals;
-use crate::up::directory::{Directory, PROJECT, make_private};
+use crate::{
+    up::directory::{Directory, PROJECT, make_private},
+    worker_login::WorkerLogin,
+};
 
 #[derive(Default, Serialize, Deserialize)]
 struct Saved {
@@ -140,7 +141,7 @@ impl<'a> LocalChannels<'a> {
         }
         let positions = self.directory.root().join("channels");
         make_private(&positions)?;
-        let worker = connect_worker(&context).await?;
+        let worker = WorkerLogin::of(&context).connect().await?;
         // The endpoint keeps receiving messages meanwhile.
         mem::take(&mut self.running).stop().await;
         self.running = Running::start(
@@ -158,29 +159,4 @@ impl<'a> LocalChannels<'a> {
     fn file(&self) -> PathBuf {
         self.directory.root().join(PROJECT).join("channels.json")
     }
-}
-
-async fn connect_worker(context: &Context) -> Result<Worker, Failure> {
-    let (user, password) = match &context.worker {
-        Some(it) => (
-            it.user.as_str(),
-            fs::read_to_string(&it.password_file).context("cannot read the worker's password")?,
-        ),
-        None => (WORKER, String::new()),
-    };
-    let options = context.nats_tls.options()?;
-    let tls = Tls {
-        ca_file: options.ca_file,
-        client: options.client,
-    };
-    let worker = Worker::connect_with(
-        &context.nats_url,
-        user,
-        password.trim_end(),
-        Limits::default(),
-        tls,
-    );
-    worker
-        .await
-        .map_err(|error| Failure::unreachable("cannot reach the broker", error))
 }

@@ -1,6 +1,9 @@
 //! Lists the tools of a project's servers, APIs and functions, and saves them for review.
 
-use std::path::{Path, PathBuf};
+use std::{
+    collections::BTreeMap,
+    path::{Path, PathBuf},
+};
 
 use anyhow::Context as _;
 use bridge::sign_in::shared;
@@ -8,7 +11,9 @@ use client::failure::Failure;
 use contracts::ids::SkillKey;
 use project::{
     loaded::{Project, lock_path},
+    record::Record,
     tools::FUNCTIONS_MANIFEST,
+    workspace::Workspace,
 };
 use terminal::screen::Screen;
 
@@ -25,7 +30,7 @@ pub enum Which {
 /// Starts the servers. What succeeds is saved even if a later server fails.
 pub async fn pin(project: &mut Project, which: Which, screen: Screen) -> Result<(), Failure> {
     let entries = project.entries().filter(|it| {
-        // `skill dev` keeps the manifest of a function project current.
+        // The manifest of a function project follows its code instead.
         !it.is_pinned()
             || (which == Which::All
                 && it.has_server()
@@ -174,27 +179,45 @@ fn target(project: &Project, name: &SkillKey) -> Result<Option<Target>, Failure>
 }
 
 /// Returns the function projects whose code has changed since their manifest was written.
-pub fn changed_functions(project: &Project) -> Vec<PathBuf> {
-    let directories = project
-        .file
-        .tools
-        .values()
-        .filter_map(|it| Some(project.root.join(it.functions.as_ref()?)));
-    let has_changed = |directory: &PathBuf| {
+pub fn changed_functions(project: &Project) -> BTreeMap<SkillKey, PathBuf> {
+    let mut directories = project.function_directories();
+    directories.retain(|_, directory| {
         let manifest = ops::manifest::read_manifest(&directory.join(FUNCTIONS_MANIFEST));
         manifest
             .and_then(|it| skill_project::is_described_by(directory, &it))
             .is_ok_and(|is_current| !is_current)
-    };
+    });
     directories
-        .filter(has_changed)
-        .map(|it| it.components().collect())
-        .collect()
+}
+
+/// Updates the manifests of the applied functions whose code has changed. Returns the directories of the other functions
+/// with an outdated manifest, whose code must not run before a confirmation.
+pub(super) async fn describe_edited_code(
+    project: &Project,
+    workspace: &Workspace,
+    screen: Screen,
+) -> Vec<PathBuf> {
+    let applied = Record::of(&workspace.bundle).tools;
+    let mut others = Vec::new();
+    for (name, directory) in changed_functions(project) {
+        let entry = project.entries().find(|it| *it.name == name);
+        if entry.map(|it| it.digest()) != applied.get(&name).map(|it| it.entry) {
+            others.push(directory);
+        } else if let Err(failure) = describe_functions(&directory, screen).await {
+            // Broken code must not delay an edit of the rules.
+            screen.failure(&failure);
+            screen.note(
+                "warning",
+                &format!("the change to the code of `{name}` was not loaded"),
+            );
+        }
+    }
+    others
 }
 
 /// Fails if the manifest of a function project is out of date.
 pub fn require_current_functions(project: &Project) -> Result<(), Failure> {
-    match changed_functions(project).first() {
+    match changed_functions(project).values().next() {
         None => Ok(()),
         Some(directory) => Err(Failure::Unsuccessful(format!(
             "the code in `{}` has changed: run `controlplane check`, and commit its {FUNCTIONS_MANIFEST}",
@@ -207,9 +230,12 @@ pub fn require_current_functions(project: &Project) -> Result<(), Failure> {
 pub async fn describe_functions(directory: &Path, screen: Screen) -> Result<(), Failure> {
     // They may be those of the storage, and nothing is called here.
     let code = skill_project::Project::open(directory)?.without_aws_credentials();
+    // If the code is edited meanwhile, the manifest must appear outdated.
+    let digest = code.digest()?;
     code.install_dependencies(screen).await?;
-    let (_worker, description) = WorkerProcess::start(&code, None).await?;
-    let manifest = description.manifest("0.0.1", code.digest()?)?;
+    let (_worker, description) = WorkerProcess::start(&code, None, None).await?;
+    let manifest = description.manifest("0.0.1", digest)?;
+    skill_project::review::check(&manifest)?;
     let text = serde_json::to_string_pretty(&manifest).map_err(anyhow::Error::new)?;
     let file = directory.join(FUNCTIONS_MANIFEST);
     Ok(std::fs::write(&file, text + "\n")

@@ -6,17 +6,23 @@ use std::{
 };
 
 use auth::watched::Stamp;
+use contracts::canonical::Digest;
 use project::loaded::lock_path;
 
-use crate::skill_project::SCAN_INTERVAL;
+use crate::skill_project::{SCAN_INTERVAL, code_digest};
 
-type Stamps = BTreeMap<PathBuf, Option<Stamp>>;
+#[derive(Clone, PartialEq)]
+struct Snapshot {
+    files: BTreeMap<PathBuf, Option<Stamp>>,
+    /// The digest of the sources in each directory of functions.
+    code: BTreeMap<PathBuf, Option<Digest>>,
+}
 
 #[derive(Clone)]
 pub struct Watch {
     file: PathBuf,
     /// The files as they were when they were last read.
-    seen: Stamps,
+    seen: Snapshot,
 }
 
 impl Watch {
@@ -24,15 +30,20 @@ impl Watch {
         let paths = [file.to_owned(), lock_path(file)];
         Self {
             file: file.to_owned(),
-            seen: paths.into_iter().map(|it| (it, None)).collect(),
+            seen: Snapshot {
+                files: paths.into_iter().map(|it| (it, None)).collect(),
+                code: BTreeMap::new(),
+            },
         }
     }
 
-    fn scan(&self) -> Stamps {
-        self.seen
-            .keys()
-            .map(|it| (it.clone(), Stamp::of(it)))
-            .collect()
+    fn scan(&self) -> Snapshot {
+        let files = self.seen.files.keys();
+        let code = self.seen.code.keys();
+        Snapshot {
+            files: files.map(|it| (it.clone(), Stamp::of(it))).collect(),
+            code: code.map(|it| (it.clone(), code_digest(it).ok())).collect(),
+        }
     }
 
     pub fn mark_seen(&mut self) {
@@ -42,16 +53,26 @@ impl Watch {
     /// Ignores a write of the lock file by this process.
     pub fn mark_lock_seen(&mut self) {
         let lock = lock_path(&self.file);
-        self.seen.insert(lock.clone(), Stamp::of(&lock));
+        self.seen.files.insert(lock.clone(), Stamp::of(&lock));
     }
 
     /// Sets the files to watch in addition to the project file and its lock file.
     pub fn set_referenced(&mut self, paths: Vec<PathBuf>) {
         let lock = lock_path(&self.file);
-        self.seen
-            .retain(|it, _| *it == self.file || *it == lock || paths.contains(it));
+        let files = &mut self.seen.files;
+        files.retain(|it, _| *it == self.file || *it == lock || paths.contains(it));
         for path in paths {
-            self.seen.entry(path).or_insert_with_key(|it| Stamp::of(it));
+            files.entry(path).or_insert_with_key(|it| Stamp::of(it));
+        }
+    }
+
+    /// Sets the directories of functions whose code to watch.
+    pub fn set_code(&mut self, directories: Vec<PathBuf>) {
+        let code = &mut self.seen.code;
+        code.retain(|it, _| directories.contains(it));
+        for directory in directories {
+            code.entry(directory)
+                .or_insert_with_key(|it| code_digest(it).ok());
         }
     }
 
@@ -59,7 +80,7 @@ impl Watch {
     #[must_use]
     pub fn without_lock(&self) -> Self {
         let mut watch = self.clone();
-        watch.seen.remove(&lock_path(&self.file));
+        watch.seen.files.remove(&lock_path(&self.file));
         watch
     }
 

@@ -6,18 +6,14 @@ use std::{
 };
 
 use anyhow::Context as _;
-use client::failure::{Failure, format_findings};
+use client::failure::Failure;
 use contracts::{
-    canonical::Digest,
-    manifest::{AmountPointer, SkillManifest},
-    operations::skill::SkillStatus,
-    position::Positions,
+    canonical::Digest, manifest::SkillManifest, operations::skill::SkillStatus, position::Positions,
 };
-use local::skill_project::process::Description;
+use local::skill_project::{process::Description, review};
 use ops::keys::{DEVELOPMENT, sign_manifest};
 use semver::Version;
-use serde_json::Value;
-use skills::{canonical::canonical_bytes, review::full_review, signature::Validity};
+use skills::{canonical::canonical_bytes, signature::Validity};
 use terminal::session::{GlobalArgs, Session};
 
 use crate::commands::skill::{print_findings, versions_since};
@@ -93,16 +89,7 @@ impl Installer {
     }
 
     async fn publish(&mut self, manifest: SkillManifest) -> Result<SkillManifest, Failure> {
-        let review = full_review(&manifest);
-        print_findings(self.session.screen, "warning", &review.warnings);
-        if !review.errors.is_empty() {
-            let errors: Vec<_> = format_findings(review.errors.iter()).collect();
-            return Err(Failure::Unsuccessful(format!(
-                "the derived manifest is invalid\n{}",
-                errors.join("\n")
-            )));
-        }
-        reject_hidden_defaults(&manifest)?;
+        print_findings(self.session.screen, "warning", &review::check(&manifest)?);
         let signed = sign_manifest(&manifest, &self.key, Validity::default())?;
         let output = client::calls::request_install(
             &self.session.api,
@@ -114,48 +101,6 @@ impl Installer {
         self.position = output.map_err(refer_to_own_option)?.position;
         Ok(manifest)
     }
-}
-
-/// Rejects a default for an input that policy reads. The handler would apply it after policy and approvers have decided.
-fn reject_hidden_defaults(manifest: &SkillManifest) -> Result<(), Failure> {
-    for (name, action) in manifest
-        .skill_metadata()
-        .into_iter()
-        .flat_map(|it| it.actions)
-    {
-        let amount = action.amount.iter().flat_map(AmountPointer::pointers);
-        let mut pointers = amount.chain(action.visible.values()).chain(
-            action
-                .sensitive_inputs
-                .iter()
-                .flatten()
-                .map(|(pointer, _)| pointer),
-        );
-        if let Some(pointer) = pointers.find(|it| has_default(&action.input, it)) {
-            return Err(Failure::Unsuccessful(format!(
-                "policy reads the input `{pointer}` of `{name}`, but would not see its default: remove the default"
-            )));
-        }
-    }
-    Ok(())
-}
-
-/// Returns whether the input, or an object that contains it, has a default other than null or an empty list.
-fn has_default(root: &Value, pointer: &str) -> bool {
-    let mut schemas = pointer.split('/').skip(1).scan(root, |schema, name| {
-        let target = schema
-            .get("$ref")
-            .and_then(|it| root.pointer(it.as_str()?.strip_prefix('#')?))
-            .unwrap_or(schema);
-        *schema = target
-            .pointer(&format!("/properties/{name}"))
-            .or_else(|| target.get("items"))?;
-        Some(*schema)
-    });
-    schemas.any(|it| {
-        it.get("default")
-            .is_some_and(|it| !it.is_null() && !it.as_array().is_some_and(Vec::is_empty))
-    })
 }
 
 /// Replaces the server's advice to run `skill install`, which needs a signed manifest that this command does not write.

@@ -1,0 +1,99 @@
+//! `service runner`: runs the applied tools of a project file.
+
+use std::path::PathBuf;
+
+use client::{context::NatsTls, failure::Failure};
+use contracts::ids::WorkspaceId;
+use edge::config::names;
+use local::{
+    runner::{self, STARTED, Scope, Settings},
+    worker_login::{WORKSPACE, WorkerLogin},
+};
+use ops::users::WORKER;
+use terminal::{session::GlobalArgs, stop::Stop};
+
+use crate::workers;
+
+#[derive(Debug, clap::Args)]
+pub struct Args {
+    /// This host's copy of the project file
+    #[arg(long, value_name = "FILE", default_value = project::FILE_NAME, env = "CONTROL_PLANE_PROJECT", hide_env_values = true)]
+    project: PathBuf,
+    /// File in which to remember the applied servers, so that they start again while the copy has other edits
+    #[arg(
+        long,
+        value_name = "FILE",
+        env = "CONTROL_PLANE_RUNNER_STATE",
+        hide_env_values = true
+    )]
+    state: Option<PathBuf>,
+    /// Broker URL [default: that of the context, with its user and certificates]
+    #[arg(long, value_name = "URL", env = names::NATS_URL, hide_env_values = true)]
+    nats_url: Option<String>,
+    /// Broker user that is allowed to serve skills
+    #[arg(long, value_name = "NAME", default_value = WORKER, env = names::NATS_USER, hide_env_values = true)]
+    nats_user: String,
+    /// File that contains the user's password or NATS JWT credentials (`.creds`)
+    #[arg(long, value_name = "FILE", env = names::NATS_PASSWORD_FILE, hide_env_values = true)]
+    nats_password_file: Option<PathBuf>,
+    /// CA certificates used to verify the broker; defaults to the system's trusted CAs
+    #[arg(long, value_name = "FILE", env = names::NATS_CA_FILE, hide_env_values = true)]
+    nats_ca: Option<PathBuf>,
+    /// Client certificate, if the broker requires one
+    #[arg(long, value_name = "FILE", requires = "nats_key", env = names::NATS_CERT_FILE, hide_env_values = true)]
+    nats_cert: Option<PathBuf>,
+    /// Private key of the client certificate
+    #[arg(long, value_name = "FILE", requires = "nats_cert", env = names::NATS_KEY_FILE, hide_env_values = true)]
+    nats_key: Option<PathBuf>,
+    /// Workspace whose tools to run [default: from the context]
+    #[arg(long, env = WORKSPACE, hide_env_values = true)]
+    workspace: Option<WorkspaceId>,
+    #[arg(long, hide = true)]
+    withhold_aws: bool,
+}
+
+pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
+    let settings = Settings {
+        login: workers::require_broker(args.login(global)?)?,
+        file: args.project,
+        state: args.state,
+        scope: Scope::Everything,
+        withholds_aws: args.withhold_aws,
+    };
+    let stop = Stop::on_signals()?;
+    workers::prepare();
+    let workspace = settings.login.workspace.as_str();
+    tracing::info!(project = %settings.file.display(), workspace, "{STARTED}");
+    let connecting = Box::pin(runner::connect(&settings.login));
+    if let Some(worker) = stop.graceful_token().run_until_cancelled(connecting).await {
+        Box::pin(runner::run(settings, worker?, global.screen(), &stop)).await;
+    }
+    Ok(())
+}
+
+impl Args {
+    fn login(&self, global: &GlobalArgs) -> Result<WorkerLogin, Failure> {
+        let Some(url) = self.nats_url.clone() else {
+            let login = WorkerLogin::of(&global.context()?);
+            let workspace = self.workspace.clone().unwrap_or(login.workspace);
+            return Ok(WorkerLogin { workspace, ..login });
+        };
+        let known = || Some(global.context().ok()?.workspace);
+        let Some(workspace) = self.workspace.clone().or_else(known) else {
+            return Err(Failure::Usage(
+                "specify the workspace with `--workspace`".to_owned(),
+            ));
+        };
+        Ok(WorkerLogin {
+            url,
+            user: self.nats_user.clone(),
+            password_file: self.nats_password_file.clone(),
+            tls: NatsTls {
+                ca_file: self.nats_ca.clone(),
+                cert_file: self.nats_cert.clone(),
+                key_file: self.nats_key.clone(),
+            },
+            workspace,
+        })
+    }
+}

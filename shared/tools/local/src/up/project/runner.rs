@@ -1,0 +1,212 @@
+//! Starts the runner, and shows why one of its tools does not run.
+
+use std::{collections::BTreeMap, path::PathBuf, time::Duration};
+
+use client::{failure::Failure, secrets::read_json};
+use contracts::{
+    ids::SkillKey,
+    operations::health::{ToolState, ToolStatus},
+    position::{Positions, StreamId},
+};
+use project::tools::skills::Server;
+use terminal::screen::Screen;
+use tokio::{
+    process::Command,
+    sync::{mpsc, watch},
+    time::timeout,
+};
+
+use super::applied::Applied;
+use crate::{
+    runner::{Report, STARTED},
+    up::{
+        LocalControlPlane,
+        bridges::RunningBridge,
+        child::{ChildSpec, Children, current_executable},
+        directory::Directory,
+        readiness::ReadinessCheck,
+    },
+    worker_login::WorkerLogin,
+};
+
+const NAME: &str = "runner";
+
+/// How long the startup or an edit waits for the tools. Calls wait for one that takes longer.
+const WAIT_MAX: Duration = Duration::from_secs(30);
+
+const REPORTS_MAX: usize = 16;
+
+pub(super) struct LocalRunner<'a> {
+    directory: &'a Directory,
+    file: PathBuf,
+    login: WorkerLogin,
+    withholds_aws: bool,
+    /// Those of `--bridge`. The project takes over their skills if it has the same names.
+    bridges: Vec<RunningBridge>,
+    group: Children,
+    report: watch::Sender<Option<Report>>,
+}
+
+impl<'a> LocalRunner<'a> {
+    pub fn new(
+        directory: &'a Directory,
+        file: PathBuf,
+        plane: &LocalControlPlane,
+        group: Children,
+    ) -> Self {
+        Self {
+            directory,
+            file,
+            login: WorkerLogin::of(&plane.context),
+            withholds_aws: plane.withholds_aws,
+            bridges: plane.bridges.clone(),
+            group,
+            report: watch::Sender::new(None),
+        }
+    }
+
+    /// Does nothing if it is running.
+    pub fn start(&mut self) -> Result<(), Failure> {
+        if !self.group.is_empty() {
+            return Ok(());
+        }
+        self.directory.create_project()?;
+        let program = current_executable()?;
+        let file = self.file.clone();
+        let state = self.directory.project_servers();
+        let login = self.login.clone();
+        let withholds_aws = self.withholds_aws;
+        let mut spec = ChildSpec::new(
+            self.directory,
+            NAME,
+            ReadinessCheck::Logged(STARTED),
+            move || {
+                let mut command = Command::new(&program);
+                command.args(["--json", "service", NAME]);
+                command
+                    .arg("--project")
+                    .arg(&file)
+                    .arg("--state")
+                    .arg(&state);
+                command.args(withholds_aws.then_some("--withhold-aws"));
+                login.pass_to(&mut command);
+                command
+            },
+        );
+        let (sender, lines) = mpsc::channel(REPORTS_MAX);
+        spec.reports = Some(sender);
+        // It ends with the runner's supervisor, which owns the sender.
+        tokio::spawn(receive(lines, self.report.clone(), self.group.screen()));
+        self.group.enable_restarts()?;
+        self.group.start_other(spec);
+        Ok(())
+    }
+
+    pub fn applied_tools(&self) -> Vec<SkillKey> {
+        if let Some(applied) = Applied::read(self.directory.root()) {
+            return applied.record.tools.into_keys().collect();
+        }
+        // A release before 0.4.0, or a restore, leaves only the runner's state.
+        let state = read_json(&self.directory.project_servers());
+        let servers: BTreeMap<SkillKey, Server> = state.ok().flatten().unwrap_or_default();
+        servers.into_keys().collect()
+    }
+
+    /// Waits until the tools that are applied at `position` have started, or have failed to.
+    pub async fn run_applied(&mut self, position: Option<&Positions>) {
+        let names = self.applied_tools();
+        let is_replaced = |it: &mut RunningBridge| it.skills.iter().any(|key| names.contains(key));
+        for bridge in self.bridges.extract_if(.., is_replaced) {
+            bridge.stop.cancel();
+        }
+        if !names.is_empty()
+            && let Err(failure) = self.start()
+        {
+            self.group.screen().failure(&failure);
+        }
+        self.settle(position.map_or(0, |it| it.get(StreamId::Catalogue)))
+            .await;
+    }
+
+    /// Waits until the runner knows the catalog up to `sequence`, and no tool is starting.
+    async fn settle(&self, sequence: u64) {
+        if self.group.is_empty() {
+            return;
+        }
+        let is_settled = |report: &Report| {
+            let mut tools = report.status.tools.values();
+            let is_current = report.sequence >= Some(sequence);
+            report.problem.is_some()
+                || (is_current && tools.all(|it| it.state != ToolState::Starting))
+        };
+        let mut reports = self.report.subscribe();
+        let settled = reports.wait_for(|it| it.as_ref().is_some_and(is_settled));
+        let is_late = timeout(WAIT_MAX, settled).await.is_err();
+        let screen = self.group.screen();
+        let report = self.report.borrow();
+        if is_late
+            && report
+                .as_ref()
+                .is_none_or(|it| it.sequence < Some(sequence))
+        {
+            let log = self.directory.log(NAME);
+            screen.note(
+                "warning",
+                &format!(
+                    "the tools have not started, and their calls wait: see {}",
+                    log.display()
+                ),
+            );
+        }
+        for (name, tool) in report.iter().flat_map(|it| &it.status.tools) {
+            let text = match tool.state {
+                ToolState::Starting => {
+                    Some(format!("`{name}` is still starting, and its calls wait"))
+                }
+                ToolState::Differs => tool.describe(name),
+                ToolState::Running | ToolState::Failed | ToolState::NotInstalled => None,
+            };
+            if let Some(text) = text {
+                screen.note("warning", &text);
+            }
+        }
+    }
+
+    pub async fn stop(self) {
+        self.group.stop().await;
+    }
+}
+
+/// Shows each new failure once.
+async fn receive(
+    mut lines: mpsc::Receiver<String>,
+    latest: watch::Sender<Option<Report>>,
+    screen: Screen,
+) {
+    let mut shown: BTreeMap<SkillKey, ToolStatus> = BTreeMap::new();
+    let mut shown_problem = None;
+    while let Some(line) = lines.recv().await {
+        let Ok(report) = serde_json::from_str::<Report>(&line) else {
+            continue;
+        };
+        if report.problem != shown_problem
+            && let Some(problem) = &report.problem
+        {
+            screen.note(
+                "warning",
+                &format!("no tool of the project runs, because {problem}"),
+            );
+        }
+        for (name, tool) in &report.status.tools {
+            if tool.state == ToolState::Failed
+                && shown.get(name) != Some(tool)
+                && let Some(text) = tool.describe(name)
+            {
+                text.lines().for_each(|it| screen.note("warning", it));
+            }
+        }
+        shown_problem.clone_from(&report.problem);
+        shown.clone_from(&report.status.tools);
+        latest.send_replace(Some(report));
+    }
+}

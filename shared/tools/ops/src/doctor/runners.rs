@@ -1,0 +1,54 @@
+//! Reports the tools of the project file that a runner does not run, and why.
+
+use client::api::Api;
+use contracts::{
+    operations::health::{GetOutput, RunnerStatus, ToolState},
+    registry::OperationName,
+    wording::sanitize_text,
+};
+use serde_json::json;
+
+use super::{
+    finding::{Finding, State},
+    setup::Setup,
+};
+
+pub async fn check(setup: &Setup) -> Vec<Finding> {
+    match setup.api("admin") {
+        Some(api) => evaluate(&list(&api).await.unwrap_or_default()),
+        None => Vec::new(),
+    }
+}
+
+/// Returns `None` if the runners are unknown, or the caller may not see them.
+pub async fn list(api: &Api) -> Option<Vec<RunnerStatus>> {
+    let health = api
+        .call::<GetOutput>(OperationName::HealthGet, &json!({}))
+        .await;
+    health.ok()?.runners
+}
+
+pub fn evaluate(runners: &[RunnerStatus]) -> Vec<Finding> {
+    let mut findings = Vec::new();
+    for runner in runners {
+        for (name, tool) in &runner.tools {
+            let Some(text) = tool.describe(name) else {
+                continue;
+            };
+            let state = match tool.state {
+                ToolState::Differs | ToolState::Failed => State::Wrong,
+                ToolState::Starting | ToolState::Running | ToolState::NotInstalled => {
+                    State::Warning
+                }
+            };
+            let text = format!("on {}, {text}", runner.host);
+            let line = text.split_whitespace().collect::<Vec<_>>().join(" ");
+            findings.push(Finding {
+                state,
+                text: sanitize_text(&line),
+                advice: None,
+            });
+        }
+    }
+    findings
+}
