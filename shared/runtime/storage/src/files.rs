@@ -65,6 +65,18 @@ impl Storage {
         self.write(name, content, Existing::Keep).await
     }
 
+    /// Returns whether the server overwrites a file although it was asked not to. Some accept that request silently.
+    pub async fn ignores_conditional_writes(&self) -> Result<bool, Error> {
+        const PROBE: &str = "conditional-write";
+        if matches!(self.backend, Backend::Directory(_)) {
+            return Ok(false);
+        }
+        self.create(PROBE, "\n".into()).await?;
+        let was_overwritten = self.create(PROBE, "\n".into()).await?;
+        self.delete(PROBE).await?;
+        Ok(was_overwritten)
+    }
+
     pub async fn get(&self, name: &str) -> Result<Option<Bytes>, Error> {
         self.read(name, None).await
     }

@@ -67,6 +67,46 @@ pub(crate) fn credentials(file: &Path) -> Result<Variables, Error> {
         })
 }
 
+/// Returns the settings of a profile in the files of the AWS CLI.
+pub(crate) fn profile(name: &str) -> Result<Variables, Error> {
+    let mut settings = Variables::new();
+    // As in the CLI, the credentials file takes precedence.
+    for (overriding, default) in [
+        ("AWS_CONFIG_FILE", "config"),
+        ("AWS_SHARED_CREDENTIALS_FILE", "credentials"),
+    ] {
+        let usual = || Some(env::home_dir()?.join(".aws").join(default));
+        let file = variable(overriding).map(PathBuf::from).or_else(usual);
+        if let Some(file) = file.filter(|it| it.exists()) {
+            let text = read(&file).map_err(|error| {
+                Error::Settings(format!("cannot read `{}`: {error}", file.display()))
+            })?;
+            settings.extend(parse_profile(&text, name));
+        }
+    }
+    Ok(settings)
+}
+
+/// Skips what it cannot read, because these files also have settings for other programs.
+fn parse_profile(text: &str, wanted: &str) -> Variables {
+    let mut settings = Variables::new();
+    let mut is_wanted = false;
+    for line in text.lines() {
+        match section(line) {
+            Some(name) => is_wanted = name == wanted,
+            None if is_wanted => settings.extend(parse_credentials(line, None).unwrap_or_default()),
+            None => {}
+        }
+    }
+    settings
+}
+
+/// Returns the name of the profile that a line starts.
+fn section(line: &str) -> Option<&str> {
+    let name = line.trim().strip_prefix('[')?.split_once(']')?.0;
+    Some(name.trim_start_matches("profile ").trim())
+}
+
 /// Parses `NAME=value` lines. If they are grouped into several profiles, returns those of `wanted` or `default`.
 fn parse_credentials(text: &str, wanted: Option<&str>) -> Result<Variables, String> {
     let mut profiles: BTreeMap<&str, Variables> = BTreeMap::new();
@@ -79,8 +119,8 @@ fn parse_credentials(text: &str, wanted: Option<&str>) -> Result<Variables, Stri
         if line.is_empty() || line.starts_with(['#', ';']) {
             continue;
         }
-        if let Some(name) = line.strip_prefix('[').and_then(|it| it.strip_suffix(']')) {
-            profile = name.trim_start_matches("profile ").trim();
+        if let Some(name) = section(line) {
+            profile = name;
             continue;
         }
         let invalid = || {
@@ -205,6 +245,16 @@ mod tests {
         assert_eq!(parse(None).unwrap()["AWS_REGION"], "a");
         assert_eq!(parse(Some("other")).unwrap()["AWS_REGION"], "b");
         assert!(parse(Some("third")).is_err());
+    }
+
+    #[test]
+    fn a_shared_file_yields_only_the_named_profile() {
+        let text = "[default]\naws_access_key_id = other\n[profile backup]\ncredential_process = \"/a b\" c\nregion = b\n[sso-session x]\nregion = c";
+        assert_eq!(
+            parse_profile(text, "backup"),
+            [("AWS_REGION".to_owned(), "b".to_owned())].into()
+        );
+        assert!(parse_profile(text, "missing").is_empty());
     }
 
     #[test]

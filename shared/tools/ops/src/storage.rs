@@ -12,6 +12,8 @@ use journal::{
     jetstream::StorageAdmin,
 };
 
+use storage::Storage;
+
 use crate::{broker::BrokerSettings, log::connection_error, users::INSTALLER};
 
 /// The value that removes a file from the current settings.
@@ -112,4 +114,16 @@ fn parse_file(text: &str) -> io::Result<PathBuf> {
         OFF => Ok(OFF.into()),
         path => std::path::absolute(path),
     }
+}
+
+/// Returns a warning if the storage cannot keep two projectors apart. Other errors are reported where it is used.
+pub async fn feature_warning(settings: &Settings) -> Option<String> {
+    let storage = Storage::open(settings).ok()?;
+    let is_ignored = storage.ignores_conditional_writes().await.ok()?;
+    is_ignored.then(|| {
+        format!(
+            "`{}` ignores conditional writes (`If-None-Match`), so two projectors could overwrite each other's backup: run only one, or use another server",
+            settings.location
+        )
+    })
 }

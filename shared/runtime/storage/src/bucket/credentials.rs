@@ -17,6 +17,9 @@ use crate::{
     secrets::{self, Variables},
 };
 
+const PROFILE: &str = "AWS_PROFILE";
+const KEY_ID: &str = "AWS_ACCESS_KEY_ID";
+
 /// The settings that each kind of role requires. Without a complete set, `object_store` uses the instance's role.
 const ROLES: [&[Key]; 3] = [
     &[Key::WebIdentityTokenFile, Key::RoleArn],
@@ -27,10 +30,11 @@ const ROLES: [&[Key]; 3] = [
     ],
 ];
 
-/// The `AWS_…` variables of the credentials file and the environment.
+/// The `AWS_…` variables of the credentials file, the environment and the profile that `AWS_PROFILE` names.
 pub(super) struct Configuration {
     file: Option<PathBuf>,
     from_file: Variables,
+    from_profile: Variables,
 }
 
 /// Reads the access key for each request, so that its file can be replaced without a restart.
@@ -47,7 +51,15 @@ impl Configuration {
             .map(secrets::credentials)
             .transpose()?
             .unwrap_or_default();
-        Ok(Self { file, from_file })
+        let from_profile = match (&file, secrets::variable(PROFILE)) {
+            (None, Some(name)) => secrets::profile(&name)?,
+            (Some(_), _) | (None, None) => Variables::new(),
+        };
+        Ok(Self {
+            file,
+            from_file,
+            from_profile,
+        })
     }
 
     /// Returns the first of the variables that is set, preferring the file.
@@ -55,7 +67,13 @@ impl Configuration {
         let from_file = names
             .iter()
             .find_map(|name| self.from_file.get(*name).cloned());
-        from_file.or_else(|| names.iter().copied().find_map(secrets::variable))
+        from_file
+            .or_else(|| names.iter().copied().find_map(secrets::variable))
+            .or_else(|| {
+                names
+                    .iter()
+                    .find_map(|name| self.from_profile.get(*name).cloned())
+            })
     }
 
     pub fn authenticate(
@@ -87,7 +105,7 @@ impl Configuration {
 
     fn access_key(&self) -> Result<Option<AwsCredential>, Error> {
         match (
-            self.credential("AWS_ACCESS_KEY_ID"),
+            self.credential(KEY_ID),
             self.credential("AWS_SECRET_ACCESS_KEY"),
         ) {
             (Some(key_id), Some(secret_key)) => Ok(Some(AwsCredential {
@@ -104,11 +122,25 @@ impl Configuration {
     fn credential(&self, name: &str) -> Option<String> {
         match self.file {
             Some(_) => self.from_file.get(name).cloned(),
+            None if self.from_profile.contains_key(KEY_ID)
+                && secrets::variable(KEY_ID).is_none() =>
+            {
+                self.from_profile.get(name).cloned()
+            }
             None => secrets::variable(name),
         }
     }
 
     fn missing(&self) -> Error {
+        if self.file.is_none()
+            && secrets::variable(KEY_ID).is_none()
+            && let Some(name) = secrets::variable(PROFILE)
+        {
+            return Error::Settings(format!(
+                "no credentials for the storage: the AWS profile `{name}` has no access key; for single sign-on or a role, \
+                 pass the output of `aws configure export-credentials --format env` in `--storage-credentials FILE`"
+            ));
+        }
         let place = match &self.file {
             Some(file) => format!("`{}`", file.display()),
             None => "the environment or in `--storage-credentials FILE`, or add `?credentials=instance` on EC2".to_owned(),

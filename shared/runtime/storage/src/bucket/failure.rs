@@ -66,6 +66,9 @@ impl Rejection {
             (_, 401 | 403) => {
                 "access is denied: allow these credentials to list, read, write and delete objects and their versions"
             }
+            ("NotImplemented", _) | (_, 501) => {
+                "the server lacks a feature that the storage needs, such as conditional writes (`If-None-Match`): upgrade it, or use another"
+            }
             (_, 409 | 429 | 500..) => {
                 "the server is failing or overloaded: check its log and free space"
             }

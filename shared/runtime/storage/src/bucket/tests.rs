@@ -203,3 +203,26 @@ async fn a_version_that_cannot_be_deleted_is_an_error() {
     let (result, ()) = tokio::join!(storage.destroy("g"), script);
     assert!(result.unwrap_err().to_string().contains("access is denied"));
 }
+
+#[tokio::test]
+async fn a_server_without_conditional_writes_is_named() {
+    let (server, storage) = Server::start().await;
+    for (second, is_ignored) in [(200, true), (412, false)] {
+        let responses = async {
+            server.respond("PUT /logs/conditional-write", 200, "").await;
+            server
+                .respond("PUT /logs/conditional-write", second, "")
+                .await;
+            server
+                .respond("DELETE /logs/conditional-write", 204, "")
+                .await;
+        };
+        let result = tokio::join!(storage.ignores_conditional_writes(), responses).0;
+        assert_eq!(result.unwrap(), is_ignored);
+    }
+    let rejection = super::Rejection::new(
+        reqwest::StatusCode::NOT_IMPLEMENTED,
+        &error("NotImplemented"),
+    );
+    assert!(rejection.to_string().contains("conditional writes"));
+}

@@ -83,6 +83,12 @@ pub async fn install(directory: &Directory, screen: Screen) -> Result<(), Failur
     let definition = directory.definition()?;
     let installed =
         install::create_log(directory, &definition, &directory.broker(&definition)?).await?;
+    if let Some(settings) = directory.storage(&definition) {
+        warn(
+            screen,
+            ops::storage::feature_warning(&settings).await.as_deref(),
+        );
+    }
     install::await_services(directory, &definition).await?;
     let context = directory.path(CONTEXT);
     let report = json!({ "made": installed.created, "changed": installed.changed, "storage": definition.storage, "context": context });

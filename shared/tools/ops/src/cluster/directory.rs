@@ -186,7 +186,7 @@ impl Directory {
         })
     }
 
-    pub(super) fn storage(&self, definition: &Definition) -> Option<Settings> {
+    pub fn storage(&self, definition: &Definition) -> Option<Settings> {
         Some(Settings {
             location: definition.storage.clone()?,
             key_file: Some(self.path(STORAGE_KEY)),

@@ -89,6 +89,7 @@ async fn attach(
             warnings.extend(change(admin, &current, &settings).await.map_err(failure)?);
         }
     }
+    warnings.extend(crate::storage::feature_warning(&settings).await);
     if let Location::Directory(path) = &settings.location {
         warnings.push(format!(
             "all hosts must share the directory `{}`, at that path",
