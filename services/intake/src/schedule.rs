@@ -10,7 +10,8 @@ use compiler::{
 };
 use contracts::{
     events::{RULES_VERSION, intake::ScheduleCreated},
-    ids::ScheduleId,
+    facts::{Actor, ActorType},
+    ids::{PrincipalId, ScheduleId},
     operations::access::Access,
     operations::{
         bounds::TEXT_BYTES_MAX,
@@ -46,8 +47,15 @@ const TYPO_DISTANCE_MAX: usize = 2;
 pub(crate) async fn create(call: &Call<'_>, input: CreateInput) -> Result<CreateOutput, Problem> {
     crate::masked::check_request(input.draft.as_ref(), input.metadata.as_ref())?;
     let replaces = input.replace == Some(true);
+    let agent = input.owner.clone();
     let mut definition = parse_definition(call, input)?;
-    check_owner(call).await?;
+    match agent {
+        Some(agent) => {
+            definition.by = find_agent(call, &agent).await?;
+            definition.created_by = Some(call.actor().clone());
+        }
+        None => check_owner(call).await?,
+    }
 
     let disabling = OperationName::ScheduleDisable.entry();
     if replaces {
@@ -210,6 +218,7 @@ fn parse_definition(call: &Call<'_>, input: CreateInput) -> Result<ScheduleCreat
             overlap: input.overlap.unwrap_or_default(),
             catch_up_ms,
             restored: false,
+            created_by: None,
             by: call.actor().clone(),
             created_at: call.intake.host.now(),
             rules: RULES_VERSION,
@@ -221,6 +230,27 @@ fn parse_definition(call: &Call<'_>, input: CreateInput) -> Result<ScheduleCreat
 fn bytes(document: Option<&Map<String, Value>>) -> usize {
     let written = document.map(|document| serde_json::to_vec(document).unwrap_or_default());
     written.map_or(0, |written| written.len())
+}
+
+/// Returns an agent that the caller could act as anyway, by issuing a token for it.
+async fn find_agent(call: &Call<'_>, id: &PrincipalId) -> Result<Actor, Problem> {
+    call.principal.require(Grant::PrincipalManage)?;
+    let workspace = &call.principal.workspace;
+    let catalogue = call.catalogue().await?;
+    let entry = catalogue.principals().get(workspace, id);
+    let principals = call.intake.authenticator.principals();
+    let found = principals.find_local_confirmed(workspace, id, call.intake.host.now());
+    if let Some(found) = found.await?
+        && entry.is_some_and(|it| it.api_account().is_some())
+        && found.actor.kind == ActorType::Agent
+        && Grant::IntentSubmit.is_held_by(&found.actor)
+    {
+        return Ok(found.actor);
+    }
+    let detail = format!(
+        "`{id}` cannot own a schedule: name an agent from `user add` or the project file that may submit intents"
+    );
+    Err(Problem::new(Code::OwnerUnknown, detail))
 }
 
 /// Rejects the caller as a schedule's owner if intake could not later submit intents on their behalf.

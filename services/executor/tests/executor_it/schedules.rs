@@ -45,6 +45,7 @@ fn every_minute(step: &Value, minutes_ago: i64) -> ScheduleCreated {
         overlap: Overlap::Allow,
         catch_up_ms: 3_600_000,
         restored: false,
+        created_by: None,
         by: actor("sam", &["intent.submit"]),
         created_at: Timestamp::from_millis(ago),
         rules: RULES_VERSION,

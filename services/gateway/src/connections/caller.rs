@@ -63,8 +63,7 @@ impl Caller {
     }
 
     pub fn require(&self, grant: Grant) -> Result<(), Problem> {
-        let grant = grant.as_str();
-        if self.principal.grants.iter().any(|it| it == grant) {
+        if self.principal.has(grant) {
             return Ok(());
         }
         let detail = format!("this requires the grant `{grant}`");

@@ -108,6 +108,7 @@ pub fn create(
 fn is_same(created: &ScheduleCreated, wanted: &ScheduleCreated) -> bool {
     let as_created = ScheduleCreated {
         by: created.by.clone(),
+        created_by: created.created_by.clone(),
         created_at: created.created_at,
         rules: created.rules,
         restored: created.restored,

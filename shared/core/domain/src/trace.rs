@@ -376,7 +376,9 @@ pub fn actor(event: &Event) -> Option<&Actor> {
         Event::ErasureCancelled(event) => Some(&event.by),
         Event::HoldPlaced(event) => Some(&event.by),
         Event::HoldLifted(event) => Some(&event.by),
-        Event::ScheduleCreated(event) => (!event.restored).then_some(&event.by),
+        Event::ScheduleCreated(event) => {
+            (!event.restored).then(|| event.created_by.as_ref().unwrap_or(&event.by))
+        }
         Event::ScheduleDisabled(event) => Some(&event.by),
         Event::PrincipalAdded(event) => event.by.as_ref(),
         Event::PrincipalChanged(event) => event.by.as_ref(),

@@ -46,6 +46,12 @@ pub struct CurrentPrincipal {
     pub grants: Vec<String>,
 }
 
+impl CurrentPrincipal {
+    pub fn has(&self, grant: contracts::registry::Grant) -> bool {
+        self.grants.iter().any(|it| it == grant.as_str())
+    }
+}
+
 impl TokenClient {
     pub fn new(http: reqwest::Client, commands: String, queries: String) -> Self {
         Self {

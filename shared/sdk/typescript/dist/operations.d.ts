@@ -3589,6 +3589,11 @@ export interface ScheduleCreateInput {
     mode?: Mode;
     /** Whether to skip a run while an earlier one is still in progress. Defaults to `skip`. */
     overlap?: Overlap;
+    /**
+     * An agent from `principal.add` that owns the schedule instead of the caller. This requires the grant
+     * `principal.manage` instead of `schedule.create`.
+     */
+    owner?: string;
     /** Whether to replace an existing schedule with this ID. Also requires the `schedule.disable` grant. */
     replace?: boolean;
     scheduleId: string;
@@ -3622,7 +3627,7 @@ export interface ScheduleSummary {
     /** The upcoming run times. Empty if the schedule is disabled or its owner has been revoked. */
     next: string[];
     overlap: Overlap;
-    /** The principal that created the schedule. Its intents are submitted on behalf of this principal. */
+    /** The principal on whose behalf the intents are submitted: the creator, unless it named an agent. */
     owner: string;
     /** True if the owner has been revoked. Runs are skipped until the schedule is replaced. */
     ownerRevoked?: boolean;

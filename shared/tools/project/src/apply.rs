@@ -4,8 +4,10 @@
 //! removed goes first, and the policy is active before a new tool is, so no call is ever decided by the wrong rules.
 //!
 //! * [`work`]: what the workspace lacks; `grants`: whether the caller may do all of that
+//! * `schedules`: who owns each schedule
 
 mod grants;
+mod schedules;
 pub mod work;
 
 use std::collections::BTreeSet;
@@ -48,7 +50,7 @@ pub struct Applier<'a, H> {
     pub plan: &'a Plan,
     pub workspace: &'a Workspace,
     pub admin: &'a Api,
-    /// The principal whose permissions scheduled runs have.
+    /// The owner of the schedules that no agent can own.
     pub scheduler: &'a Api,
     pub host: &'a H,
     /// The log position of the last change so far.
@@ -66,7 +68,9 @@ impl<H: Host> Applier<'_, H> {
         let work = Work::find(self.admin, self.project, self.plan, self.workspace).await?;
         // A missing key or grant must be reported before anything changes.
         let installations = self.signed_manifests(&work)?;
-        self.check_grants(&work).await?;
+        let caller = self.admin.current_principal().await?;
+        let schedules = self.with_owners(&work, &caller);
+        self.check_grants(&work, &caller, &schedules).await?;
         self.remove(&work).await?;
         // The policy records which roles the file has added, so it must never list fewer than their holders have.
         self.change_roles(Direction::Withdraw).await?;
@@ -98,7 +102,7 @@ impl<H: Host> Applier<'_, H> {
         if self.changes_access() {
             calls::wait_for_principals().await;
         }
-        self.set_schedules(&work).await
+        self.set_schedules(&work, &schedules).await
     }
 
     /// Returns whether someone's permissions change. A new principal's token works at once.
@@ -303,25 +307,6 @@ impl<H: Host> Applier<'_, H> {
                 };
                 self.send(self.admin, OperationName::PrincipalChange, &json!(input))
                     .await?;
-            }
-        }
-        Ok(())
-    }
-
-    async fn set_schedules(&mut self, work: &Work<'_>) -> Result<(), Failure> {
-        for id in &work.disabled_schedules {
-            self.host.warn(&format!(
-                "the schedule `{id}` stays disabled until its entry changes"
-            ));
-        }
-        for input in &work.schedules {
-            let id = &input.schedule_id;
-            // The server leaves an identical schedule unchanged.
-            match self.scheduler.call::<Value>(OperationName::ScheduleCreate, input).await {
-                Err(failure) if failure.has_code(Code::Erased) => self.host.warn(&format!(
-                    "the schedule `{id}` was erased, and does not run: remove its entry, or rename it"
-                )),
-                created => drop(created?),
             }
         }
         Ok(())

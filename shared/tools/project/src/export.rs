@@ -227,6 +227,7 @@ impl Export {
                 None
             } {
                 _ if self.file.agents.contains(id)
+                    || id.as_str() == crate::SCHEDULER
                     || (is_member && roles == [Role::Approver].into()) => {}
                 Some(ActorType::Agent) if roles == [Role::Agent].into() => {
                     self.file.agents.push(id.clone());
@@ -253,6 +254,12 @@ impl Export {
             .iter()
             .find_map(|it| document.pointer(it)?.as_object());
         let entry = Schedule {
+            agent: self
+                .file
+                .agents
+                .iter()
+                .find(|it| **it == schedule.owner)
+                .cloned(),
             cron: schedule.cron.clone(),
             call: text("/draft/steps/0/uses"),
             playbook: text("/metadata/playbook"),

@@ -202,6 +202,9 @@ pub struct Schedule {
     /// The arguments of the call, or the parameters of the playbook.
     #[serde(default, skip_serializing_if = "Map::is_empty")]
     pub with: Map<String, Value>,
+    /// The entry of `agents` that makes the calls. The default is `project-scheduler`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub agent: Option<PrincipalId>,
 }
 
 /// A call that is evaluated, but not run.

@@ -308,8 +308,21 @@ fn schedule(project: &Project, id: &ScheduleId, skills: &[Skill]) -> Result<Crea
             ));
         }
     };
+    if let Some(agent) = &schedule.agent
+        && !project.file.agents.contains(agent)
+    {
+        return Err(problem(format!(
+            "unknown agent `{agent}`: list it under `agents`"
+        )));
+    }
     if let Some(fields) = input.as_object_mut() {
         fields.insert(field.to_owned(), value);
+        fields.extend(
+            schedule
+                .agent
+                .iter()
+                .map(|it| ("owner".to_owned(), json!(it))),
+        );
     }
     serde_json::from_value(input).map_err(|error| problem(error.to_string()))
 }

@@ -415,6 +415,9 @@ payload! {
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         restored: bool,
         by: Actor,
+        /// The user administrator who created the schedule for the agent `by`.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        created_by: Option<Actor>,
         created_at: Timestamp,
     }
 

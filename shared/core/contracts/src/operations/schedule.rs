@@ -47,6 +47,9 @@ message! {
         catch_up_ms: u64,
         /// Whether to replace an existing schedule with this ID. Also requires the `schedule.disable` grant.
         replace: bool,
+        /// An agent from `principal.add` that owns the schedule instead of the caller. This requires the grant
+        /// `principal.manage` instead of `schedule.create`.
+        owner: PrincipalId,
     }
 
     output CreateOutput {
@@ -106,7 +109,7 @@ message! {
         time_zone: String,
         #[schemars(extend("x-pii" = true))]
         text: String,
-        /// The principal that created the schedule. Its intents are submitted on behalf of this principal.
+        /// The principal on whose behalf the intents are submitted: the creator, unless it named an agent.
         owner: PrincipalId,
         created_at: Timestamp,
         start: Start,

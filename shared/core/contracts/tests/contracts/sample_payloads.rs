@@ -209,6 +209,7 @@ fn schedules(event: EventName) -> Value {
             "catchUpMs": 86_400_000,
             "restored": true,
             "by": ada(),
+            "createdBy": ada(),
             "createdAt": AT,
         }),
         EventName::ScheduleDisabled => json!({

@@ -49,6 +49,7 @@ fn hourly() -> ScheduleCreated {
         overlap: Overlap::Skip,
         catch_up_ms: CATCH_UP_MS_DEFAULT,
         restored: false,
+        created_by: None,
         by: actor("sam"),
         created_at: at(MINUTE),
         rules: RULES_VERSION,

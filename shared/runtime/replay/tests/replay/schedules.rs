@@ -45,6 +45,7 @@ pub async fn all(world: &mut World) {
         overlap: Overlap::Skip,
         catch_up_ms: CATCH_UP_MS_DEFAULT,
         restored: false,
+        created_by: None,
         by: ada(),
         created_at: now,
         rules: RULES_VERSION,

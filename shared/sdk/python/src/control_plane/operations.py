@@ -3820,6 +3820,9 @@ class ScheduleCreateInput(TypedDict):
     mode: NotRequired[Mode]
     # Whether to skip a run while an earlier one is still in progress. Defaults to `skip`.
     overlap: NotRequired[Overlap]
+    # An agent from `principal.add` that owns the schedule instead of the caller. This requires the grant
+    # `principal.manage` instead of `schedule.create`.
+    owner: NotRequired[str]
     # Whether to replace an existing schedule with this ID. Also requires the `schedule.disable` grant.
     replace: NotRequired[bool]
     scheduleId: str
@@ -3855,7 +3858,7 @@ class ScheduleSummary(TypedDict):
     # The upcoming run times. Empty if the schedule is disabled or its owner has been revoked.
     next: list[str]
     overlap: Overlap
-    # The principal that created the schedule. Its intents are submitted on behalf of this principal.
+    # The principal on whose behalf the intents are submitted: the creator, unless it named an agent.
     owner: str
     # True if the owner has been revoked. Runs are skipped until the schedule is replaced.
     ownerRevoked: NotRequired[bool]

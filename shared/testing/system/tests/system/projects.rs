@@ -4,6 +4,7 @@ mod recovery;
 mod remote;
 mod removals;
 mod runner;
+mod schedules;
 mod suggest;
 mod teams;
 

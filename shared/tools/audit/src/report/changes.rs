@@ -4,7 +4,10 @@ use std::collections::BTreeMap;
 
 use contracts::{
     event::Event,
-    events::workspace::{ErasureRecorded, RetentionChanged},
+    events::{
+        intake::ScheduleCreated,
+        workspace::{ErasureRecorded, RetentionChanged},
+    },
     facts::Actor,
     notice::NoticeRule,
     principal::Permissions,
@@ -109,8 +112,7 @@ impl Changes {
             }
             Event::ScheduleCreated(it) if it.restored => Change::new(&it.schedule_id, None)
                 .details(&format!("recreated by a restore; owner: {}", it.by.id)),
-            Event::ScheduleCreated(it) => Change::new(&it.schedule_id, Some(&it.by))
-                .details(&format!("{} ({}): {}", it.cron, it.time_zone, it.text)),
+            Event::ScheduleCreated(it) => Change::of_schedule(it),
             Event::ScheduleDisabled(it) => {
                 Change::new(&it.schedule_id, Some(&it.by)).reason(it.reason.as_ref())
             }
@@ -187,6 +189,15 @@ impl Change {
             details: String::new(),
             reason: String::new(),
         }
+    }
+
+    fn of_schedule(created: &ScheduleCreated) -> Self {
+        let mut details = format!("{} ({}): {}", created.cron, created.time_zone, created.text);
+        if created.created_by.is_some() {
+            details.extend(["; owner: ", created.by.id.as_str()]);
+        }
+        let by = created.created_by.as_ref().unwrap_or(&created.by);
+        Self::new(&created.schedule_id, Some(by)).details(&details)
     }
 
     fn details(self, details: &str) -> Self {

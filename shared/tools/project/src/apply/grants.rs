@@ -2,8 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use client::{api::Api, failure::Failure};
+use client::{api::CurrentPrincipal, failure::Failure};
 use contracts::{
+    operations::schedule::CreateInput,
     principal::PrincipalSource,
     registry::{Grant, Role},
 };
@@ -14,7 +15,12 @@ use super::{Applier, Host, work::Work};
 type Needs = Vec<(Grant, Role, &'static str)>;
 
 impl<H: Host> Applier<'_, H> {
-    pub(super) async fn check_grants(&self, work: &Work<'_>) -> Result<(), Failure> {
+    pub(super) async fn check_grants(
+        &self,
+        work: &Work<'_>,
+        caller: &CurrentPrincipal,
+        schedules: &[CreateInput],
+    ) -> Result<(), Failure> {
         let disables = !work.removed_skills.is_empty() || !work.replaced_versions.is_empty();
         let cancels = !crate::changes::stranded(self.project, self.workspace).is_empty();
         let of_admin = [
@@ -52,13 +58,21 @@ impl<H: Host> Applier<'_, H> {
                 "change people and agents",
             ));
         }
-        let mut problems = missing(self.admin, &needs).await?;
-        if !work.schedules.is_empty() {
+        if schedules.iter().any(|it| it.owner.is_some()) {
+            needs.push((
+                Grant::PrincipalManage,
+                Role::UserAdmin,
+                "give schedules to agents",
+            ));
+            needs.push((Grant::ScheduleDisable, Role::Admin, "replace schedules"));
+        }
+        let mut problems = missing(caller, &needs);
+        if schedules.iter().any(|it| it.owner.is_none()) {
             let needs = vec![
                 (Grant::ScheduleCreate, Role::Submitter, "create schedules"),
                 (Grant::IntentSubmit, Role::Submitter, "make their calls"),
             ];
-            problems.extend(missing(self.scheduler, &needs).await?);
+            problems.extend(missing(&self.scheduler.current_principal().await?, &needs));
         }
         if problems.is_empty() {
             return Ok(());
@@ -87,16 +101,8 @@ impl<H: Host> Applier<'_, H> {
 }
 
 /// Describes each role that the caller lacks.
-async fn missing(api: &Api, needs: &Needs) -> Result<Vec<String>, Failure> {
-    if needs.is_empty() {
-        return Ok(Vec::new());
-    }
-    let caller = api.current_principal().await?;
-    let lacking = || {
-        needs
-            .iter()
-            .filter(|it| !caller.grants.iter().any(|held| held == it.0.as_str()))
-    };
+fn missing(caller: &CurrentPrincipal, needs: &Needs) -> Vec<String> {
+    let lacking = || needs.iter().filter(|it| !caller.has(it.0));
     let roles: BTreeSet<_> = lacking().map(|it| it.1).collect();
     let describe = |role: Role| {
         let purposes: Vec<_> = lacking().filter(|it| it.1 == role).map(|it| it.2).collect();
@@ -106,5 +112,5 @@ async fn missing(api: &Api, needs: &Needs) -> Result<Vec<String>, Failure> {
             purposes.join(", or ")
         )
     };
-    Ok(roles.into_iter().map(describe).collect())
+    roles.into_iter().map(describe).collect()
 }

@@ -3,7 +3,7 @@
 
 use client::{api::Api, failure::Failure};
 use contracts::{
-    ids::{ScheduleId, SkillKey},
+    ids::{PrincipalId, ScheduleId, SkillKey},
     manifest::SkillManifest,
     notice::{NoticeRule, Trigger},
     operations::{
@@ -179,6 +179,22 @@ impl<'a> Work<'a> {
                 self.schedules.push(input);
             }
         }
+    }
+
+    /// Returns the owner of a schedule whose entry is unchanged.
+    pub(super) fn unchanged_owner(&self, id: &ScheduleId) -> Option<&'a PrincipalId> {
+        let is_unchanged =
+            self.plan.earlier.schedules.get(id) == self.plan.record.schedules.get(id);
+        if !is_unchanged {
+            return None;
+        }
+        self.schedule(id).map(|it| &it.owner)
+    }
+
+    pub(super) fn is_running_as(&self, id: &ScheduleId, owner: &str) -> bool {
+        self.unchanged_owner(id)
+            .is_some_and(|it| it.as_str() == owner)
+            && self.schedule(id).is_some_and(|it| it.disabled_at.is_none())
     }
 
     fn schedule(&self, id: &ScheduleId) -> Option<&'a ScheduleSummary> {

@@ -343,6 +343,7 @@ pub fn sample(name: EventName, world: &World) -> Event {
             overlap: Overlap::Skip,
             catch_up_ms: 0,
             restored: false,
+            created_by: None,
             by,
             created_at: time,
             rules,

@@ -255,11 +255,9 @@ async fn apply_all(
         root: &project.root,
         screen,
     };
-    let scheduler = if project.file.schedules.is_empty() {
-        session.api.clone()
-    } else {
-        global.session("submitter")?.api
-    };
+    let scheduler = global
+        .session("submitter")
+        .map_or_else(|_| session.api.clone(), |it| it.api);
     let mut position = None;
     let applier = Applier {
         project: &project,

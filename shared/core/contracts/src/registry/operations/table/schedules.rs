@@ -21,6 +21,7 @@ operations! {
     ScheduleCreate = "controlPlane.schedule.create",
         schedule::CreateInput => schedule::CreateOutput,
         command(Grant::ScheduleCreate) {
+            grant_variations: &[GrantVariation::SufficientIfPresent { member: "owner", grant: Grant::PrincipalManage }],
             section: Section::Extension,
             pii: &["text"],
             output_pii: &["schedule/text"],
