@@ -236,7 +236,10 @@ class Project(Check):
         self.greets("Howdy, world!")
 
     def reports(self, text: str) -> None:
-        self.until(lambda: text in self.run(["controlplane", "status"]), f"`status` does not say: {text}")
+        def status() -> str:
+            return " ".join(self.run(["controlplane", "status"]).split())
+
+        self.until(lambda: text in status(), f"`status` does not say: {text}")
 
 
 def check_language(binaries: Path, language: Language) -> bool:

@@ -272,7 +272,7 @@ impl Report {
         let has_edit = self
             .project
             .as_ref()
-            .is_some_and(|it| it.state != State::Applied);
+            .is_some_and(|it| matches!(it.state, State::Reading | State::Waiting | State::Failed));
         let is_redundant = |it: &Finding| has_edit && it.state == finding::State::Warning;
         let findings = runners::evaluate(all)
             .into_iter()
