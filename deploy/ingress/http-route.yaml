@@ -280,6 +280,9 @@ spec:
             type: PathPrefix
             value: /sign-in
         - path:
+            type: Exact
+            value: /oauth/authorize
+        - path:
             type: PathPrefix
             value: /assets
         - path:
@@ -306,7 +309,8 @@ spec:
       backendRefs:
         - name: projector
           port: 8080
-    # MCP requests from agents, if `controlplane mcp` is running. A call may block until its outcome is known.
+    # MCP clients, their sign-in, and channels, if `controlplane service gateway` is running.
+    # A call may block until its outcome is known.
     - matches:
         - path:
             type: PathPrefix
@@ -314,6 +318,15 @@ spec:
         - path:
             type: PathPrefix
             value: /.well-known/oauth-protected-resource
+        - path:
+            type: Exact
+            value: /.well-known/oauth-authorization-server
+        - path:
+            type: PathPrefix
+            value: /oauth
+        - path:
+            type: PathPrefix
+            value: /channels
       timeouts:
         request: 60s
       backendRefs:

@@ -2,13 +2,15 @@
 """Runs the commands in shared/docs/operations/production.md, from empty hosts to an execution over HTTPS.
 
 Each host is a separate Debian system with systemd, in a container with a network namespace. This script provides what
-the page leaves to the reader: a public certificate, a bucket, an identity provider, and the effect of `scp`.
+the page leaves to the reader: a public certificate, a bucket, an identity provider, a project, and the
+network part of `scp` and `rsync`.
 Requires root, debootstrap, systemd-container and iproute2. Exit code 0: the execution completed; 1: a step failed;
 2: the check could not run.
 """
 
 import argparse
 import contextlib
+import hashlib
 import json
 import os
 import re
@@ -35,6 +37,7 @@ sys.path[:0] = [str(TESTING / "chaos"), str(TESTING / "check"), str(HERE)]
 import bucket  # noqa: E402
 import fleet  # noqa: E402
 import network as networks  # noqa: E402
+import notes_project  # noqa: E402
 import rolling  # noqa: E402
 from dependencies import cache_directory  # noqa: E402
 from provider import Provider, openssl  # noqa: E402
@@ -44,6 +47,7 @@ OPERATIONS = DEPLOY.parent / "shared" / "docs" / "operations"
 PAGE = OPERATIONS / "production.md"
 DAY_TWO = OPERATIONS / "maintenance.md"
 SERVERS = ("n1", "n2", "n3")
+INGRESSES = SERVERS[:2]
 # The pages call it "your machine".
 OPERATOR = "operator"
 HOSTS = (*SERVERS, OPERATOR)
@@ -51,10 +55,11 @@ PUBLIC = "control-plane.example.com"
 PROVIDER = "id.example.com"
 STORAGE = "s3.example.com"
 COPY_BUNDLES = "for host in n1 n2 n3; do scp cluster/$host.bundle $host:; done"
+COPY_PROJECT = re.compile(r"^for host in n1 n2; do rsync (.*) project/ \$host:(\S+); done$", re.MULTILINE)
 HELLO = {"steps": [{"id": "hello", "uses": "core.echo/echo", "with": {"message": "hello"}}]}
 # Packages preinstalled on each host, in addition to minimal Debian. They include those that the page installs from
 # Debian, because the hosts cannot reach a mirror.
-SYSTEM = "ca-certificates,dbus,nginx-light,openssl,systemd,systemd-sysv"
+SYSTEM = "ca-certificates,dbus,nginx-light,openssl,python3-minimal,rsync,systemd,systemd-sysv"
 RELEASE = "bookworm"
 TOOLS = ("debootstrap", "systemd-nspawn", "ip", "nsenter", "openssl")
 BOOT_WITHIN_S = 60
@@ -92,7 +97,7 @@ def providers() -> str:
 
 def debian() -> Path:
     """Returns the hosts' base Debian system, which is created once and cached."""
-    target: Path = cache_directory() / f"debian-{RELEASE}-host"
+    target: Path = cache_directory() / f"debian-{RELEASE}-{hashlib.sha256(SYSTEM.encode()).hexdigest()[:8]}"
     if not target.exists():
         print(f"creating {target} (first run only)", flush=True)
         target.parent.mkdir(parents=True, exist_ok=True)
@@ -245,8 +250,8 @@ class Production:
         names = {place.address: name for name, place in self.network.places.items()}
         names[self.network.hub.address] = PROVIDER
         names[self.address] = STORAGE
-        # The public hostname resolves to the first host that has an ingress.
-        names[self.network.places["n1"].address] = f"n1 {PUBLIC}"
+        for name in INGRESSES:
+            names[self.network.places[name].address] = f"{name} {PUBLIC}"
         lines = [f"{address} {name}" for address, name in {"127.0.0.1": "localhost", **names}.items()]
         host.write("etc/hosts", "\n".join(lines) + "\n")
         host.write("etc/hostname", f"{host.name}\n")
@@ -263,7 +268,10 @@ class Production:
         host.write("root/bucket.env", credentials, 0o600)
         host.write("root/hello.json", json.dumps(HELLO))
         host.write("root/cluster/etc/identity-providers.json", providers())
+        for name, text in notes_project.FILES.items():
+            host.write(f"root/{name}", text)
         self.operate("dpkg --install control-plane_*.deb")
+        self.operate("controlplane check --project project/controlplane.yaml")
         self.storage.create_bucket()
 
     def token(self) -> str:
@@ -275,6 +283,12 @@ class Production:
         if not step.hosts:
             raise Failed(f"{step.place} specifies no host")
         commands = step.commands.replace(COPY_BUNDLES, "")
+        if copy := COPY_PROJECT.search(commands):
+            commands = commands.replace(copy[0], "")
+            for name in INGRESSES:
+                host = self.hosts[name]
+                shutil.copytree(self.hosts[OPERATOR].root / "root/project", host.root / "root/project")
+                self.follow(Step(step.place, f"rsync {copy[1]} project/ {copy[2]}", (name,)))
         if step.hosts == (OPERATOR,):
             commands = self.exports + commands
             self.exports = "".join(re.findall(r"^export .*\n", commands, re.MULTILINE))
@@ -311,6 +325,22 @@ class Production:
             raise Failed(f"expected a backup and {executions} executions, and found {total}:\n{report}")
         return report
 
+    def lose_host(self) -> None:
+        """Uses the project through both ingresses, and then through one while the other's host is down."""
+        trust = ssl.create_default_context(cafile=self.root / "public-ca.crt")
+        first, second = (notes_project.Ingress(PUBLIC, self.network.places[it].address, trust) for it in INGRESSES)
+        token = json.loads(self.operate("controlplane --json user add ann --role submitter"))["token"]
+        tokens = first.sign_in(token, second)
+        first.connect_account(token)
+        for ingress in (first, second) * 4:
+            ingress.read_notes(tokens)
+        second.send_event("before")
+        self.hosts["n1"].close()
+        began = time.monotonic()
+        second.read_notes(second.refresh(tokens))
+        second.send_event("after")
+        print(f"{time.monotonic() - began:5.1f} s  a sign-in, a personal account and a channel outlast n1", flush=True)
+
     def maintain(self) -> str:
         """Follows maintenance.md, with a rotated password and a host that has lost its files."""
         self.operate("rm cluster/passwords/executor.password")
@@ -329,7 +359,7 @@ class Production:
             for host in (self.hosts[name] for name in SERVERS):
                 units = ["nats-server"]
                 if host.run("systemctl is-active control-plane.target").returncode == 0:
-                    units += [f"control-plane-{service}" for service in fleet.SERVICES]
+                    units += [f"control-plane-{service}" for service in (*fleet.SERVICES, "gateway")]
                 for unit in units:
                     done = host.run(f"systemctl restart {unit}")
                     if done.returncode != 0:
@@ -409,6 +439,7 @@ def arguments() -> argparse.Namespace:
     parser.add_argument("--day-two", action="store_true", help="also run the commands in maintenance.md")
     parser.add_argument("--restart", type=float, metavar="R",
         help="then restart everything, one at a time, under a load of R submissions per second")  # fmt: skip
+    parser.add_argument("--lose-host", action="store_true", help="finally use the project, and kill n1 meanwhile")
     parser.add_argument("--keep", action="store_true", help="wait for Ctrl-C before cleaning up")
     return parser.parse_args()
 
@@ -435,12 +466,14 @@ def main() -> int:
         print(textwrap.indent(report, "  "))
         if given.restart:
             print(f"{production.restart(given.restart)}\n{time.monotonic() - began:5.1f} s", flush=True)
+        if given.lose_host:
+            production.lose_host()
         if given.keep:
             inits = ", ".join(f"{name}: nsenter -a -t {host.init()}" for name, host in production.hosts.items())
             print(f"the hosts keep running until Ctrl-C; {inits}", flush=True)
             with contextlib.suppress(KeyboardInterrupt):
                 signal.pause()
-    except Failed as failed:
+    except (Failed, notes_project.Failed) as failed:
         print(f"failed: {failed}", file=sys.stderr)
         return 1
     except networks.Impossible as reason:

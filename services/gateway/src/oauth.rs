@@ -20,18 +20,11 @@ mod sign_ins;
 mod token;
 mod user;
 
-use std::{
-    fs,
-    path::{Path, PathBuf},
-    sync::Arc,
-};
+use std::{path::Path, sync::Arc};
 
-use anyhow::Context as _;
 use auth::{
     identity::{Providers, mcp::AuthorizationServers},
     principals::clients::Delegation,
-    seal::Seal,
-    secret::Secret,
 };
 use axum::{
     Json, Router,
@@ -42,19 +35,20 @@ use axum::{
     routing::{delete, get, post},
 };
 use client::{api::TokenClient, failure::Failure};
-use contracts::{canonical::Digest, time::Timestamp};
+use contracts::{canonical::Digest, registry::routing::CONSENT_PAGE, time::Timestamp};
 use edge::{
     config::names,
-    http::mcp::{Issuer, address::Address, public_cors},
+    http::mcp::{Issuer, TokenError, address::Address, public_cors},
 };
+use futures::future::BoxFuture;
 use host::clock::{Ambient as _, System};
 use serde_json::{Value, json};
+use shared_state::Store;
 use tokio_util::sync::CancellationToken;
 
 use self::{expiring::Expiring, sign_ins::SignIns};
+use crate::session_key::SessionKey;
 
-/// The authorization endpoint, which is a page of the console.
-pub(super) const AUTHORIZE: &str = "/oauth/authorize";
 const TOKEN: &str = "/oauth/token";
 const REGISTER: &str = "/oauth/register";
 const REVOKE: &str = "/oauth/revoke";
@@ -62,20 +56,11 @@ const REVOKE: &str = "/oauth/revoke";
 /// The only scope. Other requested scopes are ignored (RFC 6749, section 3.3).
 const SCOPE: &str = "mcp";
 
-pub struct Settings {
-    /// The file with the key of sessions, which the services share.
-    pub session_key: PathBuf,
-    /// The file in which the clients' sign-ins are stored.
-    pub sign_ins: PathBuf,
-    /// How long a call at the MCP endpoint can wait for its result.
-    pub call_wait_ms_max: u64,
-}
-
+/// Replicas with the same key and the same store act as one server.
 pub struct Server {
-    call_wait_ms_max: u64,
-    api: TokenClient,
-    address: Address,
-    seal: Seal,
+    pub(crate) api: TokenClient,
+    pub(crate) address: Address,
+    key: Arc<SessionKey>,
     providers: Option<Providers>,
     /// The open consent pages, by the code that they display.
     prompts: Expiring<consent::Prompt>,
@@ -84,29 +69,36 @@ pub struct Server {
 }
 
 impl Server {
-    pub fn open(settings: Settings, api: TokenClient, address: Address) -> Result<Self, Failure> {
-        let key =
-            fs::read_to_string(settings.session_key).context("cannot read the session key")?;
+    pub fn open(
+        key: Arc<SessionKey>,
+        store: &Store,
+        api: TokenClient,
+        address: Address,
+    ) -> Result<Self, Failure> {
         #[expect(
             clippy::disallowed_methods,
-            reason = "the services inherit this setting"
+            reason = "the services have the same setting"
         )]
         let providers =
             std::env::var_os(names::IDENTITY_PROVIDERS_FILE).filter(|it| !it.is_empty());
         let providers = providers.map(|file| Providers::load(Path::new(&file), None));
         Ok(Self {
-            call_wait_ms_max: settings.call_wait_ms_max,
             api,
             address,
-            seal: Seal::parse(&Secret::new(&key)).map_err(anyhow::Error::new)?,
+            key,
             providers: providers.transpose().map_err(anyhow::Error::new)?,
-            prompts: Expiring::new(),
-            codes: Expiring::new(),
-            sign_ins: SignIns::open(settings.sign_ins)?,
+            prompts: Expiring::new(store, "prompts"),
+            codes: Expiring::new(store, "codes"),
+            sign_ins: SignIns::new(store),
         })
     }
 
-    pub fn routes(self: Arc<Self>, stop: CancellationToken) -> Router {
+    /// Moves the sign-ins out of the file in which releases before 0.4.0 kept them, if it exists.
+    pub async fn import_sign_ins(&self, file: &Path) -> Result<(), Failure> {
+        Ok(self.sign_ins.import(file).await?)
+    }
+
+    pub(crate) fn routes(self: Arc<Self>, stop: CancellationToken) -> Router {
         let for_clients = Router::new()
             .route("/.well-known/oauth-authorization-server", get(metadata))
             .route(REGISTER, post(registration::register))
@@ -129,13 +121,11 @@ impl Server {
 
     /// Returns an API token for a client of the user with this credential.
     fn delegate(&self, credential: Digest, client: &str, expires_at: Timestamp) -> String {
-        let delegation = Delegation {
+        self.key.delegation_token(&Delegation {
             credential,
             client: client.to_owned(),
             expires_at,
-        };
-        let token = delegation.token(&self.seal, System.random_bytes());
-        token.unwrap_or_else(|| unreachable!("a delegation is serializable"))
+        })
     }
 
     /// Returns the grants that a client of this credential has now, or `None` if it is not a user's valid credential.
@@ -166,8 +156,12 @@ impl Issuer for Server {
             })
     }
 
-    fn api_token(&self, token: &str, path: &str) -> Result<String, &'static str> {
-        token::exchange(self, token, path)
+    fn api_token<'a>(
+        &'a self,
+        token: &'a str,
+        path: &'a str,
+    ) -> BoxFuture<'a, Result<String, TokenError>> {
+        Box::pin(token::exchange(self, token, path))
     }
 }
 
@@ -176,7 +170,7 @@ async fn metadata(State(server): State<Arc<Server>>, headers: HeaderMap) -> Json
     let issuer = server.address.console(&headers);
     Json(json!({
         "issuer": issuer,
-        "authorization_endpoint": format!("{issuer}{AUTHORIZE}"),
+        "authorization_endpoint": format!("{issuer}{CONSENT_PAGE}"),
         "token_endpoint": format!("{issuer}{TOKEN}"),
         "registration_endpoint": format!("{issuer}{REGISTER}"),
         "revocation_endpoint": format!("{issuer}{REVOKE}"),

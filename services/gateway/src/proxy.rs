@@ -181,11 +181,7 @@ async fn discard(request: Request, length: usize) -> Problem {
 }
 
 impl Gateway {
-    async fn route(&self, mut request: Request) -> Result<Response, HttpRejection> {
-        if request.uri().path() == super::oauth::AUTHORIZE {
-            // All pages of the console are one document.
-            *request.uri_mut() = Uri::from_static("/");
-        }
+    async fn route(&self, request: Request) -> Result<Response, HttpRejection> {
         let path = request.uri().path();
         if path == routing::SESSION && request.method() == Method::POST {
             return self.sign_in(request).await;

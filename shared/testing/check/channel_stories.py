@@ -7,6 +7,7 @@ Stops only what it started. Exit code 0: the check passed; 1: it failed.
 import argparse
 import json
 import shutil
+import subprocess
 import sys
 import tempfile
 import time
@@ -385,6 +386,38 @@ class ChannelCheck(Check):
         self.processes.until(bridge, log, "or apply it\nchannel")
         self.converse(telegram("say two"), "not linked")
         self.converse(telegram("say two", 2), "it: two")
+        self.processes.forget(bridge)
+
+    def gateway(self, name: str) -> tuple[subprocess.Popen[bytes], str]:
+        data = self.root / ".control-plane"
+        context = json.loads((data / "context.json").read_text())
+        address, log = self.root / f"{name}.address", self.root / f"{name}.log"
+        command = [
+            "controlplane", "service", "gateway", "--listen=0", f"--address-file={address}", "--project=served.yaml",
+            f"--url={context['url']}", f"--nats-url={context['natsUrl']}", f"--workspace={context['workspace']}",
+            f"--nats-password-file={data}/secrets/gateway.password", f"--session-key-file={data}/secrets/sessions.key",
+        ]  # fmt: skip
+        gateway = self.processes.start(command, log, cwd=self.root, env=self.env)
+        self.processes.until(gateway, log, "/channels/telegram")
+        return gateway, f"http://{address.read_text().strip()}"
+
+    def replicas(self) -> None:
+        shutil.rmtree(self.root / ".control-plane-private")
+        first, self.url = self.gateway("first")
+        # This gateway therefore has the turn to report.
+        self.converse(telegram("unknown words", 2), "not understood")
+        _, other = self.gateway("second")
+        deliveries = [telegram(f"unknown {number}", 2) for number in range(3)]
+        self.converse(deliveries[0], "not understood")
+        self.url = other
+        self.converse(deliveries[1], "not understood")
+        self.processes.forget(first)
+        self.converse(telegram("say three", 2), "it: three")
+        self.converse(deliveries[2], "not understood")
+        for delivery in deliveries:
+            statuses = self.remote.matching(delivery.thread, "not understood")
+            posts = [it for it in statuses if "repetition" not in str(it)]
+            expect(len(posts) == 1, "a status was posted twice", str(posts))
 
 
 def main() -> int:
@@ -412,6 +445,7 @@ def main() -> int:
             ("a rotated secret and a removed sender apply at once", check.edits),
             ("the log replays", check.replay),
             ("a shared control plane runs only the applied channels", check.shared),
+            ("gateways need no tokens, post each status once, and replace a killed one", check.replicas),
         ]
         return 0 if run_parts(parts, check.processes) else 1
 

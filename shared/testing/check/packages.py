@@ -264,7 +264,8 @@ def live(host: Host) -> None:
         return set(do("systemctl show --property=MainPID --value 'control-plane-*.service'").split()) - {"0"}
 
     do("apt-get install --yes ./*.deb")
-    units = "control-plane.target control-plane-{intake,projector,mcp}.service nats-server.service"
+    units = "control-plane.target control-plane-{intake,projector,gateway,mcp}.service"
+    units += " controlplane-runner.service nats-server.service"
     do(f"systemd-analyze --man=no verify {units}")
     do(ONE_HOST)
     ready()

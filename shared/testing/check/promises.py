@@ -2,7 +2,7 @@
 """Checks each promise on each route, in one deployment.
 
 A route is an adapter in `promises/routes.py`, and a promise is a function over all routes. Whether a call ran is read
-from the tool's own record. Exit code 0: every cell passed or cannot apply; 1: one failed.
+from the tool's own record. Exit code 0: every cell passed; 1: one failed.
 """
 
 import sys
@@ -26,8 +26,7 @@ PROMISES = {
 
 
 def check(site: Deployment, names: list[str]) -> None:
-    excused = {name: why for name in names if (why := ROUTES[name].excuse(site))}
-    routes = {name: ROUTES[name](site) for name in names if name not in excused}
+    routes = {name: ROUTES[name](site) for name in names}
     failures = 0
     for title, promise in PROMISES.items():
         table = Table(site, routes)
@@ -35,7 +34,7 @@ def check(site: Deployment, names: list[str]) -> None:
         print(title)
         for name in names:
             wrong = table.failures.get(name, [])
-            result = f"cannot apply: {excused[name]}" if name in excused else "FAILED" if wrong else "passed"
+            result = "FAILED" if wrong else "passed"
             print(f"  {name:<12} {result}", *wrong, sep="\n    ", flush=True)
             failures += bool(wrong)
     expect(not failures, f"{failures} cells failed")

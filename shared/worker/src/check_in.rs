@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use async_nats::Request;
-use connection::access::{AccountReport, ReportedPermissions};
+use connection::access::ReportedPermissions;
 use contracts::runner::{APPLIED_ROOT, Applied, CHECK_IN_INTERVAL, CHECK_IN_ROOT, CheckIn};
 
 use crate::Worker;
@@ -43,13 +43,10 @@ impl Access {
 impl Worker {
     /// Assumes that everything is allowed if the broker does not report the permissions.
     pub async fn access(&self, workspace: &str) -> Access {
-        let response = self.link.ask().await.ok().flatten();
-        let report = response.and_then(|it| serde_json::from_slice::<AccountReport>(&it).ok());
+        let reported = self.link.permissions().await;
         Access {
             workspace: workspace.to_owned(),
-            permissions: report
-                .and_then(|it| it.data.permissions)
-                .unwrap_or_default(),
+            permissions: reported.ok().flatten().unwrap_or_default(),
         }
     }
 

@@ -17,6 +17,7 @@
 //! * [`path_bounds()`]: the folders that rules name for a call
 //! * [`requests`]: requests from the control plane that are not calls
 //! * [`markers`]: conditions that the control plane can query; `check_in`: the requests of a project's runner
+//! * [`shared_entries`]: the values that replicas keep in the broker
 //! * [`link`]: the connection and its lossless shutdown
 //! * [`answers`]: the bounded reply cache
 
@@ -31,6 +32,7 @@ mod questions;
 mod requester;
 mod requests;
 mod serve;
+pub mod shared_entries;
 mod waiting;
 pub mod wire;
 

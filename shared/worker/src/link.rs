@@ -12,6 +12,7 @@ use async_nats::{
     Client, ConnectError, ConnectOptions, Event, Request, ServerError, Subscriber, UnsubscribeError,
 };
 use bytes::Bytes;
+use connection::access::{AccountReport, ReportedPermissions};
 use tokio::{
     sync::{Mutex, watch},
     time::{error::Elapsed, timeout},
@@ -164,8 +165,15 @@ impl Link {
         self.ask().await.map(drop)
     }
 
+    /// Returns `None` if the broker does not report them.
+    pub async fn permissions(&self) -> Result<Option<ReportedPermissions>, Unanswered> {
+        let response = self.ask().await?;
+        let report = response.and_then(|it| serde_json::from_slice::<AccountReport>(&it).ok());
+        Ok(report.map(|it| it.data.permissions.unwrap_or_default()))
+    }
+
     /// Returns the broker's response to [`QUESTION`], unless it has refused to give one.
-    pub async fn ask(&self) -> Result<Option<Bytes>, Unanswered> {
+    async fn ask(&self) -> Result<Option<Bytes>, Unanswered> {
         let mut denials = self.refused.lock().await;
         denials.mark_unchanged();
         let request = Request::new().payload(Bytes::new()).timeout(None);

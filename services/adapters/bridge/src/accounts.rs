@@ -73,7 +73,7 @@ impl Accounts {
         !self.personal.is_off()
     }
 
-    /// Returns the account for a call. It reads the store, and sends no request.
+    /// Returns the account for a call. It reads the store, and sends nothing to the tool.
     pub async fn resolve(&self, requester: Option<&Requester>) -> Result<Account, Failure> {
         let skill = &self.skill;
         let mismatch = |problem: &str| {
@@ -99,14 +99,13 @@ impl Accounts {
                 );
             }
         };
-        let this = self.clone();
-        let account = tokio::task::spawn_blocking(move || this.account(slot)).await;
-        let account = account.unwrap_or_else(|it| Err(Cause::Transient.error(it)));
-        account.map_err(|it| it.failure())
+        Box::pin(self.account(slot))
+            .await
+            .map_err(|it| it.failure())
     }
 
-    fn account(&self, slot: Slot) -> Result<Account, CredentialsError> {
-        match (&*self.server, slot.read()?, self.personal.key_name()) {
+    async fn account(&self, slot: Slot) -> Result<Account, CredentialsError> {
+        match (&*self.server, slot.read().await?, self.personal.key_name()) {
             (
                 Server::Remote {
                     connection,

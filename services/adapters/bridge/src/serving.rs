@@ -43,6 +43,7 @@ const VERSION_WAIT_MS: u64 = domain::execution::attempt_outcome::WORKER_WAIT_MS;
 
 /// The skills that a bridge serves, with all settings from its files resolved.
 pub struct Bridge {
+    store: Store,
     skills: BTreeMap<String, ServedSkills>,
 }
 
@@ -136,7 +137,7 @@ impl Bridge {
                 anchors,
             });
         }
-        Ok(Self { skills })
+        Ok(Self { store, skills })
     }
 
     /// Returns the skills and their versions, ordered by entry point.
@@ -167,6 +168,7 @@ impl Bridge {
         stop: &CancellationToken,
         report: &(dyn Fn(ToolStatus) + Sync),
     ) -> Result<(), ServeError> {
+        self.store.share(worker, workspace);
         let startup = Startup {
             waiting: AtomicUsize::new(self.skills.len()),
             report,

@@ -1,29 +1,25 @@
-//! The credential store: a private directory of encrypted files, which bridges and the importing CLI share.
+//! The credential store. The key of a value is `<user>/<skill>.<name>`, where the user and the skill are digests.
 //!
-//! A file is `<user>/<skill>.<name>`, where the user and the skill are digests. Its encrypted content includes that path, so
-//! a copy under another name is invalid. Writers hold `<user>/<skill>.lock`. Readers need no lock, because files are
-//! replaced atomically. Nothing is cached, so every bridge sees a deletion at once.
+//! A bridge keeps personal credentials in the broker, so that every host has them. A private directory has the shared
+//! sign-ins, which the CLI writes, and also the personal credentials if the broker has no shared state.
+//!
+//! * `keys`: the key file
 
 mod keys;
 
 use std::{
-    collections::HashMap,
     env,
-    fs::{self, DirBuilder, File, OpenOptions},
-    io::{self, ErrorKind, Write as _},
-    os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _},
-    path::{Path, PathBuf},
-    sync::{Arc, Mutex, PoisonError, Weak},
+    path::PathBuf,
+    sync::{Arc, OnceLock},
 };
 
-use auth::seal::Purpose;
 use contracts::{facts::facts_digest, ids::PrincipalId};
-use serde::{Deserialize, Serialize, de::DeserializeOwned};
-use serde_json::Value;
-use tokio::{
-    sync::{Mutex as Queue, OwnedMutexGuard},
-    task::spawn_blocking,
-};
+use serde::{Serialize, de::DeserializeOwned};
+use serde_json::{Value, json};
+pub use shared_state::StoreError;
+use shared_state::{Lock, Scope};
+use tokio::sync::OnceCell;
+use worker::Worker;
 
 use self::keys::KeyFile;
 
@@ -34,61 +30,38 @@ const KEY_VARIABLE: &str = "CONTROL_PLANE_CREDENTIALS_KEY_FILE";
 pub const DIRECTORY_NAME: &str = "controlplane-credentials";
 pub const KEY_FILE_NAME: &str = "credentials.key";
 
-const LOCK: &str = "lock";
-const TEMPORARY: &str = "part";
-
 #[derive(Clone)]
 pub struct Store {
-    /// Both are absent if there is no home directory, which matters only to tools that use the store.
+    /// These three are absent if there is no home directory, which matters only to tools that use the store.
     directory: Option<PathBuf>,
-    key: Option<KeyFile>,
-    /// Tasks wait here for a lock, so that at most one thread blocks on each lock file.
-    queues: Arc<Mutex<HashMap<PathBuf, Weak<Queue<()>>>>>,
+    key: Option<Arc<KeyFile>>,
+    local: Option<shared_state::Store>,
+    shared: Arc<OnceLock<Shared>>,
 }
 
-#[derive(Debug, thiserror::Error)]
-pub enum StoreError {
-    #[error("cannot determine the home directory for the credential store: set `{0}`")]
-    NoLocation(&'static str),
-    #[error("cannot use `{path}` for the credential store: {error}")]
-    File { path: PathBuf, error: io::Error },
-    #[error(
-        "invalid key file `{0}`: put one key on each line, and generate each with `openssl rand -hex 32`"
-    )]
-    Key(PathBuf),
-    #[error("cannot encrypt a credential")]
-    Encryption,
+struct Shared {
+    store: shared_state::Store,
+    /// Set once the broker is known to have shared state.
+    is_supported: OnceCell<()>,
 }
 
-/// The files of one skill that belong to one user, or to no user.
+/// The values of one skill that belong to one user, or to no user.
 #[derive(Clone)]
 pub(crate) struct Section {
     store: Store,
-    user: String,
-    skill: String,
+    path: String,
 }
 
-/// The exclusive right to change a section, among all processes.
+/// The exclusive right to change a section, among all bridges.
 pub(crate) struct Locked {
     pub section: Section,
-    _file: File,
-    _turn: OwnedMutexGuard<()>,
-}
-
-#[derive(Serialize, Deserialize)]
-struct Envelope<T> {
-    path: String,
-    value: T,
+    _lock: Lock,
 }
 
 impl Store {
     /// The key file must exist.
     pub fn new(directory: PathBuf, key_file: PathBuf) -> Self {
-        Self {
-            directory: Some(directory),
-            key: Some(KeyFile::provided(key_file)),
-            queues: Arc::default(),
-        }
+        Self::at(Some(directory), Some(KeyFile::provided(key_file)))
     }
 
     /// Determines the locations. Nothing is created until a credential is stored.
@@ -104,10 +77,30 @@ impl Store {
         let directory = base("XDG_STATE_HOME", ".local/state").map(|it| it.join(DIRECTORY_NAME));
         let key = base("XDG_CONFIG_HOME", ".config")
             .map(|it| KeyFile::automatic(it.join("controlplane").join(KEY_FILE_NAME)));
+        Self::at(
+            variable(DIRECTORY_VARIABLE).or(directory),
+            variable(KEY_VARIABLE).map(KeyFile::provided).or(key),
+        )
+    }
+
+    fn at(directory: Option<PathBuf>, key: Option<KeyFile>) -> Self {
+        let key = key.map(Arc::new);
+        let local = directory.clone().zip(key.clone());
         Self {
-            directory: variable(DIRECTORY_VARIABLE).or(directory),
-            key: variable(KEY_VARIABLE).map(KeyFile::provided).or(key),
-            queues: Arc::default(),
+            local: local.map(|(directory, key)| shared_state::Store::in_directory(directory, key)),
+            directory,
+            key,
+            shared: Arc::default(),
+        }
+    }
+
+    /// Makes this store and its clones use the broker from now on.
+    pub fn share(&self, worker: &Worker, workspace: &str) {
+        if let Some(key) = self.key.clone() {
+            self.shared.get_or_init(|| Shared {
+                store: shared_state::Store::in_broker(worker, Scope::tools(workspace), key),
+                is_supported: OnceCell::new(),
+            });
         }
     }
 
@@ -117,7 +110,7 @@ impl Store {
         self.directory.iter().chain(key).cloned().collect()
     }
 
-    /// If there are several keys, encrypts every file with the first one, and returns the number of files.
+    /// If there are several keys, encrypts every value with the first one, and returns the number of values.
     pub async fn rotate(&self) -> Result<Option<usize>, StoreError> {
         let Some(key) = &self.key else {
             return Ok(None);
@@ -126,12 +119,16 @@ impl Store {
             return Ok(None);
         }
         let mut count = 0;
-        for user in list(self.directory()?)? {
-            for (section, name) in self.files_of(&user)? {
-                let locked = section.lock().await?;
-                if let Some(value) = section.read::<Value>(&name)? {
-                    locked.write(&name, &value)?;
-                    count += 1;
+        for place in self.places().await? {
+            for user in digests_in(place, "").await? {
+                for name in digests_in(place, &format!("{user}/")).await? {
+                    let key = format!("{user}/{name}");
+                    let section = key.split('.').next().unwrap_or_default();
+                    let _lock = place.lock(section).await?;
+                    if let Some(value) = place.get::<Value>(&key).await? {
+                        place.put(&key, &value).await?;
+                        count += 1;
+                    }
                 }
             }
         }
@@ -141,198 +138,105 @@ impl Store {
     pub(crate) fn section(&self, skill: &str, user: Option<&PrincipalId>) -> Section {
         Section {
             store: self.clone(),
-            user: facts_digest(&user).to_string(),
-            skill: facts_digest(&skill).to_string(),
+            path: format!("{}/{}", facts_digest(&user), facts_digest(&skill)),
         }
     }
 
     /// Returns a user's values of one type, for all skills.
-    pub(crate) fn read_all<T: DeserializeOwned>(
+    pub(crate) async fn read_all<T: DeserializeOwned>(
         &self,
         user: Option<&PrincipalId>,
     ) -> Result<Vec<T>, StoreError> {
+        let folder = format!("{}/", facts_digest(&user));
         let mut values = Vec::new();
-        for (section, name) in self.files_of(&facts_digest(&user).to_string())? {
-            values.extend(section.read::<T>(&name)?);
+        for place in self.places().await? {
+            for name in digests_in(place, &folder).await? {
+                values.extend(place.get::<T>(&format!("{folder}{name}")).await?);
+            }
         }
         Ok(values)
     }
 
-    fn files_of(&self, user: &str) -> Result<Vec<(Section, String)>, StoreError> {
-        let mut files = Vec::new();
-        for file in list(&self.directory()?.join(user))? {
-            if let Some((skill, name)) = file.split_once('.')
-                && ![LOCK, TEMPORARY].contains(&name)
-            {
-                let section = Section {
-                    store: self.clone(),
-                    user: user.to_owned(),
-                    skill: skill.to_owned(),
-                };
-                files.push((section, name.to_owned()));
-            }
+    /// Returns `None` if only the directory is in use. During an outage, it fails instead.
+    async fn shared(&self) -> Result<Option<&shared_state::Store>, StoreError> {
+        let Some(shared) = self.shared.get() else {
+            return Ok(None);
+        };
+        let checked = shared.is_supported.get_or_try_init(|| shared.store.check());
+        match checked.await {
+            Ok(()) => Ok(Some(&shared.store)),
+            Err(error) if error.is_unsupported() => Ok(None),
+            Err(error) => Err(error),
         }
-        Ok(files)
     }
 
-    fn directory(&self) -> Result<&Path, StoreError> {
-        self.directory
-            .as_deref()
-            .ok_or(StoreError::NoLocation(DIRECTORY_VARIABLE))
+    /// Returns where new values are stored.
+    async fn place(&self) -> Result<&shared_state::Store, StoreError> {
+        let place = self.shared().await?.or(self.local.as_ref());
+        place.ok_or_else(|| {
+            let variable = self
+                .key
+                .as_ref()
+                .map_or(KEY_VARIABLE, |_| DIRECTORY_VARIABLE);
+            StoreError::Settings(format!(
+                "cannot determine the home directory for the credential store: set `{variable}`"
+            ))
+        })
     }
 
-    fn key(&self) -> Result<&KeyFile, StoreError> {
-        self.key
-            .as_ref()
-            .ok_or(StoreError::NoLocation(KEY_VARIABLE))
-    }
-
-    fn queue(&self, lock: &Path) -> Arc<Queue<()>> {
-        let mut queues = self.queues.lock().unwrap_or_else(PoisonError::into_inner);
-        queues.retain(|_, it| it.strong_count() > 0);
-        let queue = queues.get(lock).and_then(Weak::upgrade).unwrap_or_default();
-        queues.insert(lock.to_owned(), Arc::downgrade(&queue));
-        queue
+    /// The directory comes first, because values move from there to the broker.
+    async fn places(&self) -> Result<Vec<&shared_state::Store>, StoreError> {
+        Ok(self.local.iter().chain(self.shared().await?).collect())
     }
 }
 
 impl Section {
-    /// Returns `None` if the file is missing, cannot be decrypted, or contains another type of value.
-    pub fn read<T: DeserializeOwned>(&self, name: &str) -> Result<Option<T>, StoreError> {
-        let path = self.path(name)?;
-        let Some(bytes) = if_exists(fs::read(&path)).map_err(file_error(&path))? else {
-            return Ok(None);
-        };
-        let text = String::from_utf8_lossy(&bytes);
-        let keys = self.store.key()?.read()?;
-        let envelope =
-            keys.and_then(|it| it.open::<Envelope<Value>>(Purpose::ToolCredential, &text));
-        let Some(envelope) = envelope.filter(|it| it.path == self.relative_path(name)) else {
-            tracing::warn!(
-                file = %path.display(),
-                "cannot decrypt a stored credential: check that all bridges have the same key file"
-            );
-            return Ok(None);
-        };
-        Ok(serde_json::from_value(envelope.value).ok())
+    /// Returns `None` if the value is missing, cannot be decrypted, or has another type.
+    pub async fn read<T: DeserializeOwned>(&self, name: &str) -> Result<Option<T>, StoreError> {
+        let key = self.key(name);
+        // The directory also has the credentials of other control planes, so each one moves only when it is used.
+        if let [local, shared] = self.store.places().await?[..]
+            && let Some(value) = local.get::<Value>(&key).await?
+        {
+            let add = |stored: &mut Option<Value>| {
+                stored.get_or_insert_with(|| value.clone());
+            };
+            shared.update(&key, None, add).await?;
+            local.delete(&key).await?;
+        }
+        self.store.place().await?.get(&key).await
     }
 
-    /// Cancel-safe. The system releases the lock if the process dies.
     pub async fn lock(&self) -> Result<Locked, StoreError> {
-        let path = self.path(LOCK)?;
-        let turn = self.store.queue(&path).lock_owned().await;
-        let section = self.clone();
-        let lock_file = path.clone();
-        let locking = spawn_blocking(move || -> io::Result<Locked> {
-            create_parent(&lock_file)?;
-            let file = create_private(&lock_file)?;
-            file.lock()?;
-            Ok(Locked {
-                section,
-                _file: file,
-                _turn: turn,
-            })
-        });
-        let locked = locking.await.unwrap_or_else(|it| Err(io::Error::other(it)));
-        locked.map_err(file_error(&path))
+        let lock = self.store.place().await?.lock(&self.path).await?;
+        Ok(Locked {
+            section: self.clone(),
+            _lock: lock,
+        })
     }
 
-    fn relative_path(&self, name: &str) -> String {
-        format!("{}/{}.{name}", self.user, self.skill)
-    }
-
-    fn path(&self, name: &str) -> Result<PathBuf, StoreError> {
-        Ok(self.store.directory()?.join(self.relative_path(name)))
+    fn key(&self, name: &str) -> String {
+        format!("{}.{name}", self.path)
     }
 }
 
 impl Locked {
-    /// Replaces a file atomically and durably.
-    pub fn write(&self, name: &str, value: &impl Serialize) -> Result<(), StoreError> {
-        let section = &self.section;
-        let envelope = Envelope {
-            path: section.relative_path(name),
-            value,
-        };
-        let keys = section.store.key()?.read_or_create()?;
-        let sealed = keys.seal(Purpose::ToolCredential, &envelope, random()?);
-        let sealed = sealed.ok_or(StoreError::Encryption)?;
-        let path = section.path(name)?;
-        let temporary = section.path(TEMPORARY)?;
-        write_durably(&temporary, &sealed)
-            .and_then(|()| fs::rename(&temporary, &path))
-            .and_then(|()| sync_parent(&path))
-            .map_err(file_error(&path))
+    pub async fn write(&self, name: &str, value: &impl Serialize) -> Result<(), StoreError> {
+        let place = self.section.store.place().await?;
+        place.put(&self.section.key(name), &json!(value)).await
     }
 
-    /// Deletes a file durably, and any copy that a killed writer has left.
-    pub fn delete(&self, name: &str) -> Result<(), StoreError> {
-        let path = self.section.path(name)?;
-        if_exists(fs::remove_file(self.section.path(TEMPORARY)?))
-            .and_then(|_| if_exists(fs::remove_file(&path)))
-            .and_then(|_| sync_parent(&path))
-            .map_err(file_error(&path))
+    pub async fn delete(&self, name: &str) -> Result<(), StoreError> {
+        for place in self.section.store.places().await? {
+            place.delete(&self.section.key(name)).await?;
+        }
+        Ok(())
     }
-}
-
-fn random() -> Result<[u8; 32], StoreError> {
-    let mut bytes = [0; 32];
-    getrandom::fill(&mut bytes).map_err(|_| StoreError::Encryption)?;
-    Ok(bytes)
 }
 
 /// Returns the names that start with a digest. The root of a volume has others, such as `lost+found`.
-fn list(directory: &Path) -> Result<Vec<String>, StoreError> {
-    let entries = if_exists(fs::read_dir(directory)).map_err(file_error(directory))?;
-    let mut names = Vec::new();
-    for entry in entries.into_iter().flatten() {
-        let name = entry.map_err(file_error(directory))?.file_name();
-        let name = name.to_string_lossy();
-        if name.bytes().take_while(u8::is_ascii_hexdigit).count() == 64 {
-            names.push(name.into_owned());
-        }
-    }
-    Ok(names)
-}
-
-fn create_parent(path: &Path) -> io::Result<()> {
-    let Some(parent) = path.parent().filter(|it| !it.is_dir()) else {
-        return Ok(());
-    };
-    create_parent(parent)?;
-    DirBuilder::new()
-        .recursive(true)
-        .mode(0o700)
-        .create(parent)?;
-    sync_parent(parent)
-}
-
-fn create_private(path: &Path) -> io::Result<File> {
-    let mut options = OpenOptions::new();
-    options.write(true).create(true).truncate(true).mode(0o600);
-    options.open(path)
-}
-
-fn write_durably(path: &Path, text: &str) -> io::Result<()> {
-    let mut file = create_private(path)?;
-    file.write_all(text.as_bytes())?;
-    file.sync_all()
-}
-
-fn sync_parent(path: &Path) -> io::Result<()> {
-    File::open(path.with_file_name("."))?.sync_all()
-}
-
-fn if_exists<T>(result: io::Result<T>) -> io::Result<Option<T>> {
-    match result {
-        Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
-        result => result.map(Some),
-    }
-}
-
-fn file_error(path: &Path) -> impl FnOnce(io::Error) -> StoreError {
-    move |error| StoreError::File {
-        path: path.to_owned(),
-        error,
-    }
+async fn digests_in(place: &shared_state::Store, folder: &str) -> Result<Vec<String>, StoreError> {
+    let is_digest = |name: &String| name.bytes().take_while(u8::is_ascii_hexdigit).count() == 64;
+    let names = place.names(folder).await?;
+    Ok(names.into_iter().filter(is_digest).collect())
 }

@@ -5,12 +5,13 @@
 //! * `providers`: the format and the signature of each provider
 //! * [`Endpoint`], `socket_mode`: receive requests; `inbound`: identifies their senders; `rate`: limits them
 //! * `intent`: the intent or signal of a message; `thread`: where it is answered; `votes`: clicks in Slack
-//! * `status`: reports progress to the thread; [`reply`]: the step that posts results
+//! * `status`: reports progress to the thread; [`Cursors`]: how far it is; [`reply`]: the step that posts results
 //! * [`Channel`]: a channel's connections, and how it posts; `text`: removes quotations and disables links
 //! * [`Running`]: starts and stops all of this
 
 mod channel;
 pub mod command;
+mod cursors;
 mod endpoint;
 mod inbound;
 mod intent;
@@ -25,7 +26,7 @@ mod text;
 mod thread;
 mod votes;
 
-pub use self::{channel::Channel, endpoint::Endpoint, running::Running};
+pub use self::{channel::Channel, cursors::Cursors, endpoint::Endpoint, running::Running};
 
 pub const REQUEST_BYTES_MAX: usize = 1024 * 1024;
 

@@ -17,7 +17,7 @@ use crate::{
 };
 
 /// The skill's key, and the name of its entry point.
-pub const SKILL: &str = "channel";
+pub const SKILL: &str = contracts::subject::CHANNEL_ENTRY_POINT;
 
 const MANIFEST: &str = include_str!("reply.json");
 const ERROR_CODE: &str = "REPLY_FAILED";

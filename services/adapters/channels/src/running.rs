@@ -1,7 +1,8 @@
 //! Starts and stops the tasks of a set of channels.
 
-use std::{path::Path, sync::Arc};
+use std::sync::Arc;
 
+use client::retry::Backoff;
 use terminal::screen::Screen;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
@@ -9,6 +10,7 @@ use worker::{Request, Worker};
 
 use crate::{
     channel::{Channel, describe},
+    cursors::Cursors,
     endpoint::Endpoint,
     reply, socket_mode,
     status::Reporter,
@@ -21,39 +23,39 @@ pub struct Running {
 }
 
 impl Running {
-    /// Replaces the endpoint's channels. One that cannot start is reported and omitted. `url` is the endpoint's origin, and
-    /// `directory` keeps each channel's position in the log.
+    /// Replaces the endpoint's channels. One that cannot start yet is reported, and added once it can. `url` is the
+    /// endpoint's origin.
     pub async fn start(
         channels: Vec<Channel>,
         (endpoint, url): (&Endpoint, &str),
         worker: Worker,
-        directory: &Path,
+        cursors: &Cursors,
         screen: Screen,
     ) -> Self {
         let mut running = Self::default();
+        let channels: Vec<_> = channels.into_iter().map(Arc::new).collect();
         let mut started = Vec::new();
-        for channel in channels.into_iter().map(Arc::new) {
-            match Reporter::open(Arc::clone(&channel), directory).await {
-                Ok(reporter) => running.spawn(reporter.run()),
+        let mut delayed = Vec::new();
+        for channel in channels.iter().cloned() {
+            match Reporter::open(Arc::clone(&channel), cursors).await {
+                Ok(reporter) => started.push((channel, reporter)),
                 Err(failure) => {
                     channel.note(&format!("not started: {}", describe(&failure)));
-                    continue;
+                    delayed.push(channel);
                 }
             }
-            started.push(channel);
         }
-        endpoint.channels.send_replace(Some(started.clone()));
-        for channel in &started {
-            if channel.settings.app_token.is_empty() {
-                channel.note(&format!(
-                    "receives requests at {url}/channels/{}",
-                    channel.name
-                ));
-            } else {
-                running.spawn(socket_mode::run(Arc::clone(channel)));
-            }
+        let receiving = started.iter().map(|it| Arc::clone(&it.0));
+        endpoint.channels.send_replace(Some(receiving.collect()));
+        for (channel, reporter) in started {
+            announce(&channel, url);
+            running.spawn(run(channel, reporter));
         }
-        running.serve_replies(started, worker, screen);
+        for channel in delayed {
+            let later = start_later(channel, endpoint.clone(), url.to_owned(), cursors.clone());
+            running.spawn(later);
+        }
+        running.serve_replies(channels, worker, screen);
         running
     }
 
@@ -80,5 +82,41 @@ impl Running {
                 screen.note("warning", &format!("channels cannot post results: {error}"));
             }
         });
+    }
+}
+
+/// `apply` adds a channel's principal only after it has activated the policy that lists the channel.
+async fn start_later(channel: Arc<Channel>, endpoint: Endpoint, url: String, cursors: Cursors) {
+    let mut backoff = Backoff::default();
+    let reporter = loop {
+        backoff.wait().await;
+        if let Ok(reporter) = Reporter::open(Arc::clone(&channel), &cursors).await {
+            break reporter;
+        }
+    };
+    endpoint.channels.send_modify(|receiving| {
+        if let Some(receiving) = receiving {
+            receiving.push(Arc::clone(&channel));
+        }
+    });
+    announce(&channel, &url);
+    run(channel, reporter).await;
+}
+
+fn announce(channel: &Channel, url: &str) {
+    if channel.settings.app_token.is_empty() {
+        let name = &channel.name;
+        channel.note(&format!("receives requests at {url}/channels/{name}"));
+    }
+}
+
+async fn run(channel: Arc<Channel>, reporter: Reporter) {
+    if channel.settings.app_token.is_empty() {
+        Box::pin(reporter.run()).await;
+    } else {
+        tokio::join!(
+            Box::pin(reporter.run()),
+            Box::pin(socket_mode::run(channel))
+        );
     }
 }

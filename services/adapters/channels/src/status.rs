@@ -1,26 +1,19 @@
 //! Reports to each thread that its request was accepted, is waiting for approval, was denied or is done.
 //!
-//! The channel follows the events of its own executions, and keeps its position in a file. It also notes there that it
-//! is about to post, so that it can mark a message that a crash may have repeated.
+//! The channel follows the events of its own executions, and saves its position. It also notes there that it is
+//! about to post, so that it can mark a message that a crash may have repeated.
 //!
 //! * `wording`: the messages, which contain no results
 
 mod wording;
 
-use std::{
-    fs,
-    io::ErrorKind,
-    path::{Path, PathBuf},
-    sync::Arc,
-    time::Duration,
-};
+use std::{sync::Arc, time::Duration};
 
 use anyhow::Context as _;
 use client::{
     failure::Failure,
     feed::{CloudEvent, Feed},
     retry::RetryLimits,
-    secrets::write_private_json,
 };
 use contracts::{
     event::EventName,
@@ -31,12 +24,12 @@ use contracts::{
     registry::OperationName,
 };
 use host::clock::{Ambient as _, System};
-use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use tokio::time::sleep;
 
 use crate::{
     channel::{Channel, PostError, describe},
+    cursors::{Cursor, Cursors, Saved},
     providers::Reply,
     thread,
 };
@@ -58,41 +51,27 @@ const RETRY_AFTER: Duration = Duration::from_secs(5);
 /// Each attempt with an unknown outcome may have posted the message.
 const UNCONFIRMED_ATTEMPTS_MAX: u32 = 3;
 
-#[derive(Default, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
-struct Cursor {
-    position: Positions,
-    /// The unconfirmed attempts to report the next event.
-    attempts: u32,
-}
-
 pub struct Reporter {
     channel: Arc<Channel>,
-    file: PathBuf,
+    cursors: Cursors,
     cursor: Cursor,
 }
 
 impl Reporter {
     /// Must precede the channel's first submission, because a new channel starts at the end of the log.
-    pub async fn open(channel: Arc<Channel>, directory: &Path) -> Result<Self, Failure> {
-        let file = directory.join(format!("{}.position", channel.api.principal));
-        let saved = fs::read(&file).and_then(|it| Ok(serde_json::from_slice(&it)?));
+    pub async fn open(channel: Arc<Channel>, cursors: &Cursors) -> Result<Self, Failure> {
         let mut reporter = Self {
             channel,
-            file,
+            cursors: cursors.clone(),
             cursor: Cursor::default(),
         };
-        match saved {
-            Ok(cursor) => reporter.cursor = cursor,
-            Err(error) if error.kind() == ErrorKind::NotFound => reporter.start_at_end().await?,
-            Err(error) => reporter.skip_to_end(&error.to_string()).await?,
-        }
+        reporter.load().await?;
         Ok(reporter)
     }
 
     pub async fn run(mut self) {
         loop {
-            if let Err(failure) = Box::pin(self.follow()).await {
+            if let Err(failure) = Box::pin(self.take_turn()).await {
                 self.channel.warn(&format!(
                     "status messages are delayed: {}",
                     describe(&failure)
@@ -100,6 +79,30 @@ impl Reporter {
             }
             sleep(RETRY_AFTER).await;
         }
+    }
+
+    async fn take_turn(&mut self) -> Result<(), Failure> {
+        let Some(lock) = self.cursors.lock(&self.channel).await? else {
+            return Box::pin(self.follow()).await;
+        };
+        self.load().await?;
+        tokio::select! {
+            biased;
+            () = lock.lost() => Ok(()),
+            result = Box::pin(self.follow()) => result,
+        }
+    }
+
+    async fn load(&mut self) -> Result<(), Failure> {
+        match self.cursors.load(&self.channel).await? {
+            Saved::Found(cursor) => self.cursor = cursor,
+            Saved::Missing => {
+                self.cursor = self.end_of_log().await?;
+                self.cursors.create(&self.channel, &self.cursor).await?;
+            }
+            Saved::Damaged(reason) => self.skip_to_end(&reason).await?,
+        }
+        Ok(())
     }
 
     async fn follow(&mut self) -> Result<(), Failure> {
@@ -133,7 +136,7 @@ impl Reporter {
                 position,
                 attempts: 0,
             };
-            self.save()?;
+            self.save().await?;
         }
         Ok(())
     }
@@ -202,13 +205,13 @@ impl Reporter {
             data: json!({ "executionId": id, "status": status }),
         };
         self.cursor.attempts += 1;
-        self.save()?;
+        self.save().await?;
         match channel.post(&source.thread, &reply).await {
             Ok(()) => Ok(None),
             Err(PostError::Postponed { reason, delay }) => {
                 channel.warn(&format!("status messages are delayed: {reason}"));
                 self.cursor.attempts -= 1;
-                self.save()?;
+                self.save().await?;
                 Ok(Some(delay))
             }
             Err(PostError::OutcomeUnknown(_))
@@ -239,14 +242,14 @@ impl Reporter {
     }
 
     async fn skip_to_end(&mut self, reason: &str) -> Result<(), Failure> {
-        let file = self.file.display();
         self.channel.note(&format!(
-            "earlier status messages may be missing, because `{file}` is unusable: {reason}"
+            "earlier status messages may be missing, because the saved position is unusable: {reason}"
         ));
-        self.start_at_end().await
+        self.cursor = self.end_of_log().await?;
+        Ok(self.save().await?)
     }
 
-    async fn start_at_end(&mut self) -> Result<(), Failure> {
+    async fn end_of_log(&self) -> Result<Cursor, Failure> {
         let input = json!({ "limit": 1 });
         let api = &self.channel.api;
         let page: ListOutput = api
@@ -257,15 +260,13 @@ impl Reporter {
                 |_, _| {},
             )
             .await?;
-        self.cursor = Cursor {
+        Ok(Cursor {
             position: page.position.unwrap_or_default(),
             attempts: 0,
-        };
-        Ok(self.save()?)
+        })
     }
 
-    fn save(&self) -> anyhow::Result<()> {
-        write_private_json(&self.file, &self.cursor)
-            .with_context(|| format!("cannot write `{}`", self.file.display()))
+    async fn save(&self) -> anyhow::Result<()> {
+        self.cursors.save(&self.channel, &self.cursor).await
     }
 }

@@ -18,7 +18,7 @@ use axum::{
 use client::{api::TokenClient, failure::Failure};
 use contracts::canonical::Digest;
 use edge::http::mcp::{
-    Issuer,
+    Issuer, TokenError,
     address::{Address, PATH},
     cors, public_cors,
 };
@@ -141,8 +141,12 @@ async fn require_token(
 ) -> Response {
     let mut response = match bearer(&headers) {
         Err(error) => unauthorized(&error.to_string(), error.is_token_rejected()),
-        Ok(token) => match authorization.issuer.api_token(token, uri.path()) {
-            Err(cause) => unauthorized(cause, true),
+        Ok(token) => match authorization.issuer.api_token(token, uri.path()).await {
+            Err(TokenError::Rejected(cause)) => unauthorized(cause, true),
+            Err(TokenError::Unavailable(cause)) => {
+                let message = format!("cannot check the token: {cause}");
+                (StatusCode::SERVICE_UNAVAILABLE, message).into_response()
+            }
             Ok(credential) => {
                 request.extensions_mut().insert(Bearer {
                     client: authorization.client.with_token(&credential),

@@ -15,7 +15,6 @@ use client::{
     api::client_for,
     context::Context,
     failure::{ApiRejection, Failure},
-    secrets::random_secret,
 };
 use contracts::{
     canonical::Digest,
@@ -24,9 +23,10 @@ use contracts::{
     truncate,
 };
 use edge::http::HttpRejection;
+use futures::StreamExt as _;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
-use tokio::{sync::watch, time::timeout};
+use tokio::time::{Instant, timeout_at};
 use tokio_util::sync::CancellationToken;
 
 use super::{
@@ -43,11 +43,12 @@ const CODE_CHARS: usize = 12;
 const WAIT_MAX: Duration = Duration::from_secs(25);
 
 /// An open consent page.
+#[derive(Serialize, Deserialize)]
 pub(super) struct Prompt {
     request: AuthorizationRequest,
     /// The hash of the secret with which only that page can read `redirect`.
     ticket: Digest,
-    redirect: watch::Sender<Option<String>>,
+    redirect: Option<String>,
 }
 
 /// The client that a command allowed.
@@ -71,7 +72,7 @@ pub async fn allow(context: &Context, token: &str, code: &str) -> Result<Allowed
     }
     let unreachable = |error| {
         Failure::unreachable(
-            format!("cannot reach `controlplane up` at {}", context.url),
+            format!("cannot reach the control plane at {}", context.url),
             error,
         )
     };
@@ -105,29 +106,23 @@ async fn open_prompt(
     headers: HeaderMap,
 ) -> Result<Json<Value>, HttpRejection> {
     let request = AuthorizationRequest::parse(&server.address, &uri, &headers).await?;
-    let secret = random_secret();
-    let ticket = Digest::of(secret.as_bytes());
-    let code = code_of(ticket);
-    let description = json!({
+    let prompt = |secret: &str| Prompt {
+        request: request.clone(),
+        ticket: Digest::of(secret.as_bytes()),
+        redirect: None,
+    };
+    let secret = server.prompts.insert(code_of, prompt).await;
+    let secret = secret.map_err(OAuthError::from)?;
+    Ok(Json(json!({
         "client": request.client.name,
         "publisher": request.client.publisher,
         "destination": request.destination(),
         "isLocal": request.redirect_uri.scheme() != "https" || is_loopback(&request.redirect_uri),
         "skill": request.skill,
         "denial": denial(&request),
-        "code": code,
+        "code": code_of(&secret),
         "ticket": secret,
-    });
-    let redirect = watch::Sender::new(None);
-    server.prompts.insert(
-        &code,
-        Prompt {
-            request,
-            ticket,
-            redirect,
-        },
-    );
-    Ok(Json(description))
+    })))
 }
 
 async fn decide(
@@ -151,14 +146,16 @@ async fn allow_prompt(
     user: User,
     Path(code): Path<String>,
 ) -> Result<Json<Allowed>, HttpRejection> {
-    let prompt = server.prompts.get(&code).ok_or_else(expired)?;
+    let prompt = server.prompts.get(&code).await;
+    let prompt = prompt.map_err(OAuthError::from)?.ok_or_else(expired)?;
     let redirect = grant(&server, &prompt.request, user).await?;
-    let is_first = prompt.redirect.send_if_modified(|stored| {
-        let is_first = stored.is_none();
-        stored.get_or_insert(redirect);
+    let answer = |stored: &mut Prompt| {
+        let is_first = stored.redirect.is_none();
+        stored.redirect.get_or_insert_with(|| redirect.clone());
         is_first
-    });
-    if !is_first {
+    };
+    let is_first = server.prompts.update(&code, answer).await;
+    if is_first.map_err(OAuthError::from)? != Some(true) {
         return Err(expired().into());
     }
     Ok(Json(Allowed {
@@ -172,18 +169,29 @@ async fn await_command(
     Extension(stop): Extension<CancellationToken>,
     Path(secret): Path<String>,
 ) -> Result<Json<Value>, HttpRejection> {
-    let ticket = Digest::of(secret.as_bytes());
-    let prompt = server.prompts.get(&code_of(ticket));
-    let prompt = prompt
-        .filter(|it| it.ticket == ticket)
-        .ok_or_else(expired)?;
-    let mut changes = prompt.redirect.subscribe();
-    let waiting = async { drop(timeout(WAIT_MAX, changes.wait_for(Option::is_some)).await) };
-    stop.run_until_cancelled(waiting)
-        .await
-        .ok_or(Code::ServiceUnavailable)?;
-    let redirect = prompt.redirect.borrow().clone();
+    let redirect = stop.run_until_cancelled(await_redirect(&server, &secret));
+    let redirect = redirect.await.ok_or(Code::ServiceUnavailable)??;
     Ok(Json(json!({ "redirect": redirect })))
+}
+
+/// Returns `None` if no command allows the client in time. The command may reach another replica.
+async fn await_redirect(server: &Server, secret: &str) -> Result<Option<String>, HttpRejection> {
+    let code = code_of(secret);
+    let deadline = Instant::now() + WAIT_MAX;
+    let changes = server.prompts.changes(&code).await;
+    let mut changes = changes.map_err(OAuthError::from)?;
+    loop {
+        let prompt = server.prompts.get(&code).await.map_err(OAuthError::from)?;
+        let prompt = prompt
+            .filter(|it| it.ticket == Digest::of(secret.as_bytes()))
+            .ok_or_else(expired)?;
+        if prompt.redirect.is_some() {
+            return Ok(prompt.redirect);
+        }
+        if timeout_at(deadline, changes.next()).await != Ok(Some(())) {
+            return Ok(None);
+        }
+    }
 }
 
 /// Issues an authorization code, and returns the URL that delivers it.
@@ -209,17 +217,17 @@ async fn grant(
         );
         return Err(Problem::new(Code::Forbidden, detail).into());
     }
-    let code = random_secret();
-    server.codes.insert(&code, CodeGrant::new(request, user));
-    Ok(request.response("code", &code))
+    let granted = |_: &str| CodeGrant::new(request, user.clone());
+    let code = server.codes.insert(str::to_owned, granted).await;
+    Ok(request.response("code", &code.map_err(OAuthError::from)?))
 }
 
 fn denial(request: &AuthorizationRequest) -> String {
     request.response("error", "access_denied")
 }
 
-fn code_of(ticket: Digest) -> String {
-    truncate::chars(&ticket.to_string(), CODE_CHARS)
+fn code_of(secret: &str) -> String {
+    truncate::chars(&Digest::of(secret.as_bytes()).to_string(), CODE_CHARS)
 }
 
 fn expired() -> Problem {

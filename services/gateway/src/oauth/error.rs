@@ -10,6 +10,7 @@ use contracts::problem::{Code, Problem};
 use edge::http::HttpRejection;
 use serde::Serialize;
 use serde_json::json;
+use shared_state::StoreError;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
@@ -41,6 +42,12 @@ impl ErrorCode {
 impl From<Failure> for OAuthError {
     fn from(failure: Failure) -> Self {
         ErrorCode::TemporarilyUnavailable.because(format!("{failure}: retry later"))
+    }
+}
+
+impl From<StoreError> for OAuthError {
+    fn from(error: StoreError) -> Self {
+        ErrorCode::TemporarilyUnavailable.because(error.to_string())
     }
 }
 

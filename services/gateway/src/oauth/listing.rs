@@ -20,7 +20,8 @@ pub(super) async fn list(
     State(server): State<Arc<Server>>,
     user: User,
 ) -> Result<Json<Value>, HttpRejection> {
-    let mut sign_ins = server.sign_ins.of(&user);
+    let sign_ins = server.sign_ins.of(user.owner()).await;
+    let mut sign_ins = sign_ins.map_err(OAuthError::from)?;
     let credentials: BTreeSet<_> = sign_ins.iter().map(|it| it.user.credential).collect();
     for credential in credentials {
         // The token may have been replaced, or may belong to an earlier user with this name.
@@ -50,13 +51,11 @@ pub(super) async fn sign_out(
     user: User,
     Path(id): Path<Digest>,
 ) -> Result<StatusCode, HttpRejection> {
-    if !server
-        .sign_ins
-        .get(id)
-        .is_some_and(|it| it.belongs_to(&user))
-    {
+    let found = server.sign_ins.find(Some(user.owner()), id).await;
+    let Some(sign_in) = found.map_err(OAuthError::from)? else {
         return Err(Problem::new(Code::NotFound, "you are not signed in to this client").into());
-    }
-    server.sign_ins.remove(id).await?;
+    };
+    let removed = server.sign_ins.remove(&sign_in).await;
+    removed.map_err(OAuthError::from)?;
     Ok(StatusCode::NO_CONTENT)
 }

@@ -13,7 +13,7 @@ use axum::{
 use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
 use edge::http::body;
 use reqwest::Url;
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use tokio::sync::Semaphore;
 
@@ -43,10 +43,13 @@ const BROWSER_SCHEMES: [&str; 11] = [
     "wss",
 ];
 
+#[derive(Clone, Serialize, Deserialize)]
 pub struct Client {
     pub name: String,
     /// The host that serves the client's metadata document, if it has one.
     pub publisher: Option<String>,
+    /// A stored request has already been checked against these.
+    #[serde(skip)]
     redirect_uris: Vec<String>,
 }
 

@@ -9,14 +9,16 @@ use axum::{
 use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
 use contracts::canonical::Digest;
 use edge::http::mcp::address::{Address, PATH};
-use reqwest::Url;
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
+use url::Url;
 
 use super::{
     error::{ErrorCode, OAuthError},
     registration::Client,
 };
 
+#[derive(Clone, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
 pub struct AuthorizationRequest {
     pub client: Client,
     pub client_id: Digest,

@@ -1,26 +1,23 @@
-//! The clients that users have signed in to. The file contains no tokens. It is not part of a backup, so a restore
-//! cannot revive a revoked sign-in.
+//! The clients that users have signed in to, in one stored value for each user. It contains no tokens. It is not part of
+//! a backup, so a restore cannot revive a revoked sign-in.
 
-use std::{
-    path::PathBuf,
-    sync::{Arc, Mutex, PoisonError},
-};
+use std::{fs, path::Path, time::Duration};
 
 use anyhow::Context as _;
-use client::secrets::{read_json, write_private_json};
+use client::secrets::read_json;
 use contracts::{
     canonical::Digest,
+    facts::facts_digest,
     ids::{PrincipalId, WorkspaceId},
     time::Timestamp,
 };
 use host::clock::{Ambient as _, System};
 use serde::{Deserialize, Serialize};
-use tokio::{sync::watch, task::spawn_blocking};
-
-use super::error::{ErrorCode, OAuthError};
+use shared_state::{Store, StoreError};
 
 /// A sign-in ends if its client does not refresh it for 30 days.
 const IDLE_MS_MAX: u64 = 30 * 24 * 60 * 60 * 1000;
+const LIFETIME: Option<Duration> = Some(Duration::from_millis(IDLE_MS_MAX));
 
 /// Beyond this number, a user's new sign-in replaces the one that was refreshed least recently.
 const PER_USER_MAX: usize = 50;
@@ -50,70 +47,89 @@ pub struct SignIn {
     pub refreshed_at: Timestamp,
 }
 
-pub struct SignIns {
-    /// Locked while the file is written. Readers do not wait for that.
-    file: Arc<Mutex<PathBuf>>,
-    stored: watch::Sender<Vec<SignIn>>,
+pub struct SignIns(Store);
+
+impl User {
+    /// Identifies the user's sign-ins.
+    pub fn owner(&self) -> Digest {
+        facts_digest(&(&self.workspace, &self.id))
+    }
 }
 
 impl SignIn {
-    pub fn belongs_to(&self, user: &User) -> bool {
-        self.user.id == user.id && self.user.workspace == user.workspace
-    }
-
     fn is_active(&self) -> bool {
         System.now().since_ms(self.refreshed_at) < IDLE_MS_MAX
     }
 }
 
 impl SignIns {
-    pub fn open(file: PathBuf) -> anyhow::Result<Self> {
-        let stored = read_json(&file).context(
+    pub fn new(store: &Store) -> Self {
+        Self(store.clone())
+    }
+
+    /// Repeating it completes an interrupted import.
+    pub async fn import(&self, file: &Path) -> anyhow::Result<()> {
+        let stored: Option<Vec<SignIn>> = read_json(file).context(
             "the sign-ins of MCP clients are damaged: delete their file, and sign in again",
         )?;
-        Ok(Self {
-            file: Arc::new(Mutex::new(file)),
-            stored: watch::Sender::new(stored.unwrap_or_default()),
-        })
+        let Some(stored) = stored else { return Ok(()) };
+        for sign_in in stored.iter().filter(|it| it.is_active()) {
+            let owner = sign_in.user.owner();
+            let set = |stored: &mut Option<Digest>| *stored = Some(owner);
+            self.0.update(&owner_key(sign_in.id), LIFETIME, set).await?;
+            self.add(sign_in).await?;
+        }
+        fs::remove_file(file).with_context(|| format!("cannot delete `{}`", file.display()))
     }
 
-    pub fn get(&self, id: Digest) -> Option<SignIn> {
-        let all = self.stored.borrow();
-        all.iter().find(|it| it.id == id && it.is_active()).cloned()
+    /// `owner` is absent from the tokens of imported sign-ins.
+    pub async fn find(
+        &self,
+        owner: Option<Digest>,
+        id: Digest,
+    ) -> Result<Option<SignIn>, StoreError> {
+        let owner = match owner {
+            Some(owner) => Some(owner),
+            None => self.0.get(&owner_key(id)).await?,
+        };
+        let Some(owner) = owner else { return Ok(None) };
+        Ok(self.of(owner).await?.into_iter().find(|it| it.id == id))
     }
 
-    pub fn of(&self, user: &User) -> Vec<SignIn> {
-        let all = self.stored.borrow();
-        all.iter()
-            .filter(|it| it.belongs_to(user) && it.is_active())
-            .cloned()
-            .collect()
+    pub async fn of(&self, owner: Digest) -> Result<Vec<SignIn>, StoreError> {
+        let mut all: Vec<SignIn> = self.0.get(&list_key(owner)).await?.unwrap_or_default();
+        all.retain(SignIn::is_active);
+        Ok(all)
     }
 
-    pub async fn add(&self, sign_in: SignIn) -> Result<(), OAuthError> {
-        self.change(move |all| {
-            let own = all.iter().filter(|it| it.belongs_to(&sign_in.user));
-            if own.clone().count() >= PER_USER_MAX {
-                let oldest = own.min_by_key(|it| it.refreshed_at).map(|it| it.id);
+    pub async fn add(&self, sign_in: &SignIn) -> Result<(), StoreError> {
+        self.change(&sign_in.user, |all| {
+            if all.iter().any(|it| it.id == sign_in.id) {
+                return;
+            }
+            if all.len() >= PER_USER_MAX {
+                let oldest = all.iter().min_by_key(|it| it.refreshed_at).map(|it| it.id);
                 all.retain(|it| Some(it.id) != oldest);
             }
-            all.push(sign_in);
+            all.push(sign_in.clone());
         })
         .await
     }
 
-    pub async fn remove(&self, id: Digest) -> Result<(), OAuthError> {
-        if self.get(id).is_none() {
-            return Ok(());
-        }
-        self.change(move |all| all.retain(|it| it.id != id)).await
+    pub async fn remove(&self, sign_in: &SignIn) -> Result<(), StoreError> {
+        self.change(&sign_in.user, |all| all.retain(|it| it.id != sign_in.id))
+            .await
     }
 
     /// Uses a refresh token. An outdated one may have been stolen, so it ends the sign-in, and the result is `None`.
-    pub async fn rotate(&self, id: Digest, generation: u64) -> Result<Option<SignIn>, OAuthError> {
-        self.change(move |all| {
+    pub async fn rotate(
+        &self,
+        known: &SignIn,
+        generation: u64,
+    ) -> Result<Option<SignIn>, StoreError> {
+        self.change(&known.user, |all| {
             let now = System.now();
-            let sign_in = all.iter_mut().find(|it| it.id == id)?;
+            let sign_in = all.iter_mut().find(|it| it.id == known.id)?;
             if generation == sign_in.generation {
                 sign_in.generation += 1;
                 sign_in.refreshed_at = now;
@@ -123,31 +139,33 @@ impl SignIns {
             {
                 return Some(sign_in.clone());
             }
-            all.retain(|it| it.id != id);
+            all.retain(|it| it.id != known.id);
             None
         })
         .await
     }
 
-    /// Applies a change once it is stored, even if the request is cancelled in between.
-    async fn change<T: Send + 'static>(
+    async fn change<T>(
         &self,
-        edit: impl FnOnce(&mut Vec<SignIn>) -> T + Send + 'static,
-    ) -> Result<T, OAuthError> {
-        let file = Arc::clone(&self.file);
-        let stored = self.stored.clone();
-        let written = spawn_blocking(move || -> std::io::Result<T> {
-            let file = file.lock().unwrap_or_else(PoisonError::into_inner);
-            let mut all = stored.borrow().clone();
+        user: &User,
+        edit: impl Fn(&mut Vec<SignIn>) -> T,
+    ) -> Result<T, StoreError> {
+        let edit_list = |stored: &mut Option<Vec<SignIn>>| {
+            let mut all = stored.take().unwrap_or_default();
             all.retain(SignIn::is_active);
             let result = edit(&mut all);
-            write_private_json(&file, &all)?;
-            stored.send_replace(all);
-            Ok(result)
-        });
-        let written = written.await.unwrap_or_else(|error| Err(error.into()));
-        written.map_err(|error| {
-            ErrorCode::TemporarilyUnavailable.because(format!("cannot store the sign-in: {error}"))
-        })
+            *stored = Some(all).filter(|it| !it.is_empty());
+            result
+        };
+        let key = list_key(user.owner());
+        self.0.update(&key, LIFETIME, edit_list).await
     }
+}
+
+fn list_key(owner: Digest) -> String {
+    format!("sign-ins/{owner}")
+}
+
+fn owner_key(sign_in: Digest) -> String {
+    format!("owners/{sign_in}")
 }

@@ -1,9 +1,6 @@
 //! Issues, checks and revokes tokens. A token is a sealed reference to a sign-in, and is valid only while that exists.
 
-use std::sync::{
-    Arc,
-    atomic::{AtomicBool, Ordering},
-};
+use std::{mem, sync::Arc};
 
 use auth::seal::Purpose;
 use axum::{
@@ -13,11 +10,16 @@ use axum::{
     http::HeaderMap,
 };
 use contracts::{canonical::Digest, time::Timestamp};
-use edge::http::{body, mcp::address::PATH};
+use edge::http::{
+    body,
+    mcp::{TokenError, address::PATH},
+};
 use host::clock::{Ambient as _, System};
-use reqwest::Url;
+use mcp::call::WAIT_S_MAX;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use serde_json::{Value, json};
+use shared_state::StoreError;
+use url::Url;
 
 use super::{
     SCOPE, Server,
@@ -41,11 +43,13 @@ const REFRESH: TokenKind = TokenKind {
 };
 
 /// What an authorization code stands for.
+#[derive(Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
 pub struct CodeGrant {
     sign_in: SignIn,
     redirect_uri: Url,
     challenge: Digest,
-    is_redeemed: AtomicBool,
+    is_redeemed: bool,
 }
 
 struct TokenKind {
@@ -55,6 +59,8 @@ struct TokenKind {
 
 #[derive(Serialize, Deserialize)]
 struct Claims {
+    /// Absent from the tokens of releases before 0.4.0.
+    owner: Option<Digest>,
     sign_in: Digest,
     generation: u64,
     issued_at: Timestamp,
@@ -91,26 +97,29 @@ impl CodeGrant {
             },
             redirect_uri: request.redirect_uri.clone(),
             challenge: request.challenge,
-            is_redeemed: AtomicBool::new(false),
+            is_redeemed: false,
         }
     }
 }
 
 impl TokenKind {
     fn seal(&self, server: &Server, claims: &Claims) -> String {
-        let sealed = server
-            .seal
-            .seal(self.purpose, claims, System.random_bytes());
-        let sealed = sealed.unwrap_or_else(|| unreachable!("claims are serializable"));
+        let sealed = server.key.encrypt(self.purpose, claims);
         format!("{}{sealed}", self.prefix)
     }
 
-    fn open(&self, server: &Server, token: &str) -> Option<(Claims, SignIn)> {
-        let claims: Claims = server
-            .seal
-            .open(self.purpose, token.strip_prefix(self.prefix)?)?;
-        let sign_in = server.sign_ins.get(claims.sign_in)?;
-        Some((claims, sign_in))
+    async fn open(
+        &self,
+        server: &Server,
+        token: &str,
+    ) -> Result<Option<(Claims, SignIn)>, StoreError> {
+        let sealed = token.strip_prefix(self.prefix);
+        let claims = sealed.and_then(|it| server.key.decrypt::<Claims>(self.purpose, it));
+        let Some(claims) = claims else {
+            return Ok(None);
+        };
+        let sign_in = server.sign_ins.find(claims.owner, claims.sign_in).await?;
+        Ok(sign_in.map(|it| (claims, it)))
     }
 }
 
@@ -136,23 +145,33 @@ impl TokenRequest {
 }
 
 /// Returns the API token for a token that was sent to the MCP endpoint at `path`. Other issuers' tokens are unchanged.
-pub(super) fn exchange(server: &Server, token: &str, path: &str) -> Result<String, &'static str> {
+pub(super) async fn exchange(
+    server: &Server,
+    token: &str,
+    path: &str,
+) -> Result<String, TokenError> {
     if !token.starts_with(ACCESS.prefix) {
         return Ok(token.to_owned());
     }
-    let (claims, sign_in) = ACCESS.open(server, token).ok_or(SIGN_IN_ENDED)?;
+    let opened = ACCESS.open(server, token).await;
+    let opened = opened.map_err(|it| TokenError::Unavailable(it.to_string()))?;
+    let (claims, sign_in) = opened.ok_or(TokenError::Rejected(SIGN_IN_ENDED))?;
     let expires_at = claims.issued_at.plus_ms(ACCESS_LIFETIME_MS);
     if System.now() >= expires_at {
-        return Err("the access token has expired: refresh it");
+        return Err(TokenError::Rejected(
+            "the access token has expired: refresh it",
+        ));
     }
     if sign_in
         .skill
         .is_some_and(|skill| path.trim_end_matches('/') != format!("{PATH}/{skill}"))
     {
-        return Err("the token was issued for another endpoint: sign in to this one");
+        return Err(TokenError::Rejected(
+            "the token was issued for another endpoint: sign in to this one",
+        ));
     }
     // A call that starts just before the token expires can still wait for its result.
-    let until = expires_at.plus_ms(server.call_wait_ms_max);
+    let until = expires_at.plus_ms(WAIT_S_MAX * 1000);
     Ok(server.delegate(sign_in.user.credential, &sign_in.client, until))
 }
 
@@ -172,6 +191,7 @@ pub(super) async fn issue(
         }
     };
     let claims = Claims {
+        owner: Some(sign_in.user.owner()),
         sign_in: sign_in.id,
         generation: sign_in.generation,
         issued_at: System.now(),
@@ -191,13 +211,12 @@ pub(super) async fn revoke(
     request: Request,
 ) -> Result<(), OAuthError> {
     let Revocation { token } = read_form(request).await?;
-    let opened = ACCESS
-        .open(&server, &token)
-        .or_else(|| REFRESH.open(&server, &token));
-    match opened {
-        Some((_, sign_in)) => server.sign_ins.remove(sign_in.id).await,
-        None => Ok(()),
+    for kind in [ACCESS, REFRESH] {
+        if let Some((_, sign_in)) = kind.open(&server, &token).await? {
+            server.sign_ins.remove(&sign_in).await?;
+        }
     }
+    Ok(())
 }
 
 async fn redeem_code(
@@ -209,7 +228,7 @@ async fn redeem_code(
     let Some((code, verifier)) = request.code.as_ref().zip(request.code_verifier.as_ref()) else {
         return Err(ErrorCode::InvalidRequest.because("send both `code` and `code_verifier`"));
     };
-    let grant = server.codes.get(code);
+    let grant = server.codes.get(code).await?;
     let grant =
         grant.ok_or_else(|| invalid("the code is unknown or has expired: sign in again"))?;
     if Digest::of(verifier.as_bytes()) != grant.challenge {
@@ -225,13 +244,14 @@ async fn redeem_code(
         ));
     }
     request.check(&grant.sign_in, issuer)?;
-    if grant.is_redeemed.swap(true, Ordering::Relaxed) {
+    let redeem = |stored: &mut CodeGrant| mem::replace(&mut stored.is_redeemed, true);
+    if server.codes.update(code, redeem).await? != Some(false) {
         // The code may have been stolen (RFC 6749, section 4.1.2).
-        server.sign_ins.remove(grant.sign_in.id).await?;
+        server.sign_ins.remove(&grant.sign_in).await?;
         return Err(invalid("the code was already used: sign in again"));
     }
-    server.sign_ins.add(grant.sign_in.clone()).await?;
-    Ok(grant.sign_in.clone())
+    server.sign_ins.add(&grant.sign_in).await?;
+    Ok(grant.sign_in)
 }
 
 async fn refresh(
@@ -243,20 +263,17 @@ async fn refresh(
     let Some(token) = &request.refresh_token else {
         return Err(ErrorCode::InvalidRequest.because("`refresh_token` is missing"));
     };
-    let (claims, sign_in) = REFRESH.open(server, token).ok_or_else(ended)?;
+    let (claims, sign_in) = REFRESH.open(server, token).await?.ok_or_else(ended)?;
     request.check(&sign_in, issuer)?;
     if server
         .client_grants(sign_in.user.credential)
         .await?
         .is_none()
     {
-        server.sign_ins.remove(sign_in.id).await?;
+        server.sign_ins.remove(&sign_in).await?;
         return Err(ended());
     }
-    let rotated = server
-        .sign_ins
-        .rotate(sign_in.id, claims.generation)
-        .await?;
+    let rotated = server.sign_ins.rotate(&sign_in, claims.generation).await?;
     rotated.ok_or_else(|| {
         ErrorCode::InvalidGrant.because("the refresh token was already used: sign in again")
     })

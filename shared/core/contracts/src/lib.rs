@@ -20,6 +20,7 @@
 //! * [`confirmation`]: an end user's consent to a call, which can replace an approval
 //! * [`connection`]: a user's own account at a tool; [`requester`]: what a worker learns about its caller
 //! * [`question`]: a running tool's request for input; [`runner`]: the process that runs a project's tools
+//! * [`shared_state`]: where replicas keep what must stay out of the log
 //! * [`size`], [`object`]: size limits for inputs, results and stored payloads
 //! * [`pointer`](mod@pointer): JSON Pointers; [`truncate`]: length limits for untrusted text
 //! * [`wording`]: helpers for user-facing text; [`masked`]: the placeholder for secrets; [`currency`]: ISO codes
@@ -64,6 +65,7 @@ pub mod retention;
 pub mod rule;
 pub mod runner;
 pub mod schedule;
+pub mod shared_state;
 pub mod size;
 pub mod slack;
 pub mod step_error;

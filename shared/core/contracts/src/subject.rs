@@ -37,6 +37,9 @@ pub const INBOX_ROOT: &str = "cp.inbox";
 /// The prefix of skill call subjects, followed by the workspace and the skill's entry point.
 pub const SKILL_ROOT: &str = "cp.skill";
 
+/// The entry point at which channels post their replies.
+pub const CHANNEL_ENTRY_POINT: &str = "channel";
+
 /// Returns the last token of a subject that reports a changed tool, below the subject of an entry point. A bridge
 /// subscribes to the one for an action while its tool differs from the signed one, and to the one without an action
 /// while any tool of that version does. Nothing is published to them.

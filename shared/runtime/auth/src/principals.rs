@@ -13,11 +13,12 @@
 //! * [`header`]: the token of a request, and the reasons for rejecting it
 //! * [`assignable`]: the grants that can be assigned to a principal
 //! * [`sessions`]: signed-in browser sessions
-//! * [`clients`]: MCP clients that act for a user
+//! * [`clients`]: MCP clients that act for a user; [`channels`]: the gateway's channels
 //! * [`tasks`]: tokens that are limited to one task
 //! * [`voters`]: checks that policies have enough eligible approvers
 
 pub mod assignable;
+pub mod channels;
 pub mod clients;
 mod document;
 mod header;
@@ -170,6 +171,9 @@ impl Principals {
         let token = &*header::request_token(headers)?;
         if let Some(delegation) = self.open_delegation(token) {
             return self.admit_client(&delegation, now).await;
+        }
+        if let Some(pass) = self.open_channel_pass(token) {
+            return self.admit_channel(&pass, now).await;
         }
         let is_signed = identity::looks_like_jwt(token);
         let mut roster = self.roster().await?;

@@ -23,6 +23,8 @@ pub enum Purpose {
     AccessToken,
     RefreshToken,
     ToolCredential,
+    ChannelToken,
+    GatewayState,
 }
 
 impl Purpose {
@@ -35,6 +37,8 @@ impl Purpose {
             Self::AccessToken => b"control-plane access token 1",
             Self::RefreshToken => b"control-plane refresh token 1",
             Self::ToolCredential => b"control-plane tool credential 1",
+            Self::ChannelToken => b"control-plane channel token 1",
+            Self::GatewayState => b"control-plane gateway state 1",
         }
     }
 }

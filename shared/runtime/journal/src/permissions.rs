@@ -52,7 +52,8 @@ use contracts::{
     operations::access::AccessKind,
     position::StreamId,
     runner::{APPLIED_ROOT, CHECK_IN_ROOT},
-    subject::{PROGRESS_ROOT, REPUBLISHED_ROOT, SKILL_ROOT},
+    shared_state::Scope,
+    subject::{CHANNEL_ENTRY_POINT, PROGRESS_ROOT, REPUBLISHED_ROOT, SKILL_ROOT},
 };
 
 use crate::{
@@ -275,8 +276,8 @@ pub fn caller(workspace: &WorkspaceId, principal: &PrincipalId) -> Permissions {
 }
 
 /// Returns the permissions of a worker: receive and respond to calls for its skills, report progress, check in as a
-/// runner, and query its own user and account. The response to that query proves that the broker has received
-/// everything that the worker sent earlier.
+/// runner, share personal credentials with the workspace's other workers, and query its own user and account. The
+/// response to that query proves that the broker has received everything that the worker sent earlier.
 pub fn worker<'a>(
     user: &str,
     workspace: &WorkspaceId,
@@ -304,9 +305,28 @@ fn worker_of_subjects(
     skills: Vec<String>,
     progress: Vec<String>,
 ) -> Permissions {
+    let mut permissions = replica(user, skills, &Scope::tools(workspace.as_str()));
+    permissions.publish.extend(progress);
+    permissions
+        .publish
+        .push(format!("{CHECK_IN_ROOT}.{workspace}"));
+    permissions
+        .subscribe
+        .push(format!("{APPLIED_ROOT}.{workspace}.>"));
+    permissions
+}
+
+/// Returns the permissions of the gateway: share state with its replicas, and post the replies of channels.
+pub fn gateway(user: &str) -> Permissions {
+    let replies = format!("{SKILL_ROOT}.*.{CHANNEL_ENTRY_POINT}");
+    let skills = vec![format!("{replies}.*"), replies];
+    replica(user, skills, &Scope::gateway())
+}
+
+/// Returns the permissions to serve the skills at these subjects, and to share state in `scope`.
+fn replica(user: &str, skills: Vec<String>, scope: &Scope) -> Permissions {
     let any_call = format!("{}.*.*", inbox_prefix(Service::Executor.as_str()));
-    let mut publish = progress;
-    publish.push(format!("{CHECK_IN_ROOT}.{workspace}"));
+    let mut publish = scope.publish_subjects().to_vec();
     publish.push(ACCOUNT_QUERY.to_owned());
     publish.extend(
         skills
@@ -314,7 +334,7 @@ fn worker_of_subjects(
             .map(|skill| skill_reply_subject(&any_call, skill)),
     );
     let mut subscribe = skills;
-    subscribe.push(format!("{APPLIED_ROOT}.{workspace}.>"));
+    subscribe.push(scope.change(">"));
     subscribe.push(format!("{}.>", inbox_prefix(user)));
     Permissions {
         publish,

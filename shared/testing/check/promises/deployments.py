@@ -4,12 +4,14 @@ import abc
 import json
 import os
 import re
+import secrets
 import shutil
 import subprocess
 import sys
 import threading
 import time
 from collections.abc import Callable
+from functools import partial
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from typing import Any, TypeVar
@@ -60,9 +62,7 @@ class ChatProvider(BaseHTTPRequestHandler):
 class Deployment(Check, abc.ABC):
     """`root` is the directory in which the tools run."""
 
-    has_sign_in = True
     url: str
-    channel_url: str
     nats_url: str
     passwords: Path
 
@@ -133,7 +133,7 @@ class Up(Deployment):
         expect(self.is_applied(), "the file is not applied", (self.scratch / "up.log").read_text())
         context = json.loads((data / "context.json").read_text())
         self.tokens |= {name: context["identities"][name]["token"] for name in ("admin", "approver")}
-        self.url = self.channel_url = context["url"]
+        self.url = context["url"]
         self.nats_url = context["natsUrl"]
         self.passwords = Path(context["identities"]["submitter"]["broker"]["passwordFile"]).parent
 
@@ -151,8 +151,6 @@ class Up(Deployment):
 
 
 class Services(Deployment):
-    has_sign_in = False
-
     def deploy(self) -> None:
         self.passwords = self.scratch / "passwords"
         self.principals = str(self.scratch / "principals.json")
@@ -162,6 +160,7 @@ class Services(Deployment):
         self.add_user("approver", ["approver"], *in_file)
         for name in ("admin", "second"):
             self.add_user(name, ["admin", "user-admin"], *in_file)
+        (self.scratch / "sessions.key").write_text(secrets.token_hex(32))
         self.start_broker()
         self.start_ingress({service: self.start_replicas(service) for service in BINARIES[1:]})
         users = {
@@ -172,10 +171,10 @@ class Services(Deployment):
             reader=users["operator"],
         )  # fmt: skip
         self.configure()
-        channels = free_address()
-        self.channel_url = f"http://{channels}"
-        self.spawn("bridge-0", ["controlplane", "bridge", "project"], "serving")
-        self.spawn("bridge-1", ["controlplane", "bridge", "project", "--channels", channels], "serving")
+        for number in range(REPLICAS):
+            self.spawn(f"runner-{number}", ["controlplane", "service", "runner"], "serving")
+            log = self.scratch / f"gateway-{number}.log"
+            until(partial(contains, log, "/channels/chat"), "the gateway to run the channel")
 
     def start_broker(self) -> None:
         address = free_address()
@@ -184,7 +183,7 @@ class Services(Deployment):
         config = self.scratch / "nats.conf"
         config.write_text(self.run(
             "controlplane", "broker-config", "--passwords", str(self.passwords), "--listen", address, *common,
-            "--store", str(self.scratch / "store"), "--workspace", WORKSPACE, "--serves=office", "--serves=channel",
+            "--store", str(self.scratch / "store"), "--workspace", WORKSPACE,
         ))  # fmt: skip
         server = os.environ.get("CONTROL_PLANE_NATS_SERVER") or self.run(str(ROOT / "deploy/get-nats-server")).strip()
         self.spawn("broker", [server, "-c", str(config)], "Server is ready")
@@ -200,8 +199,8 @@ class Services(Deployment):
         expect(file.exists(), f"{name} exited", (self.scratch / f"{name}.log").read_text())
         return file.read_text().strip()
 
-    def start_replicas(self, service: str) -> list[str]:
-        settings = {
+    def settings(self, service: str) -> dict[str, str]:
+        return {
             "NATS_URL": self.nats_url,
             "NATS_USER": service,
             "NATS_PASSWORD_FILE": str(self.passwords / f"{service}.password"),
@@ -209,7 +208,11 @@ class Services(Deployment):
             "DURABILITY": "process",
             "LISTEN": "127.0.0.1:0",
             "PRINCIPALS_FILE": self.principals,
+            "SESSION_KEY_FILE": str(self.scratch / "sessions.key"),
         }
+
+    def start_replicas(self, service: str) -> list[str]:
+        settings = self.settings(service)
         names = [f"{service}-{number}" for number in range(REPLICAS)]
         addresses = [
             self.listen(it, [service], DATABASE_URL=f"sqlite://{self.scratch / it}", **settings) for it in names
@@ -222,8 +225,9 @@ class Services(Deployment):
         nginx = program("nginx", "nginx")
         own = free_address()
         self.url = f"http://{own}"
-        mcp = ["controlplane", "mcp", "--listen", "127.0.0.1:0", "--url", self.url]
-        upstreams = {"127.0.0.1:8090": [self.listen(f"mcp-{number}", mcp) for number in range(REPLICAS)]}
+        gateway = ["controlplane", "service", "gateway", "--url", self.url, "--project", "controlplane.yaml"]
+        settings = self.settings("gateway") | {"WORKSPACE": WORKSPACE}
+        upstreams = {"127.0.0.1:8090": [self.listen(f"gateway-{it}", gateway, **settings) for it in range(REPLICAS)]}
         upstreams |= {f"{name}:8080": found for name, found in addresses.items()}
         text = re.sub(r" *ssl_certificate.*\n", "", (ROOT / "deploy/ingress/nginx.conf").read_text())
         text = text.replace("443 ssl http2", own)
@@ -270,6 +274,10 @@ class Services(Deployment):
 
 def free_address() -> str:
     return f"127.0.0.1:{free_port()}"
+
+
+def contains(file: Path, text: str) -> bool:
+    return text in file.read_text()
 
 
 def responds(url: str) -> bool:

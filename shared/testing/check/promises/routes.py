@@ -20,12 +20,6 @@ class Route(abc.ABC):
     def __init__(self, site: Deployment) -> None:
         self.site = site
 
-    @staticmethod
-    def excuse(site: Deployment) -> str | None:
-        """Returns why the route does not exist in a deployment."""
-        del site
-        return None
-
     @abc.abstractmethod
     def send(self, person: str, path: str) -> None: ...
 
@@ -77,10 +71,6 @@ class McpWithToken(Route):
 
 
 class McpWithSignIn(McpWithToken):
-    @staticmethod
-    def excuse(site: Deployment) -> str | None:
-        return None if site.has_sign_in else "the OAuth server runs only under `up`"
-
     def token(self, person: str) -> str:
         url, callback, verifier = f"{self.site.url}/oauth", "http://localhost/callback", "v" * 43
         client = post(f"{url}/register", {"client_name": "Editor", "redirect_uris": [callback]})["client_id"]
@@ -161,7 +151,7 @@ class Channel(Route):
         message = {"message_id": number, "from": {"id": PEOPLE[person], "is_bot": False},
                    "chat": {"id": number, "type": "private"}, "text": f"save {path}"}  # fmt: skip
         headers = {"X-Telegram-Bot-Api-Secret-Token": CHANNEL_SECRET}
-        post(f"{self.site.channel_url}/channels/chat", {"update_id": number, "message": message}, headers)
+        post(f"{self.site.url}/channels/chat", {"update_id": number, "message": message}, headers)
 
 
 class Schedule(Route):

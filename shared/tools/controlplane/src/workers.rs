@@ -9,6 +9,7 @@ use local::worker_login::WorkerLogin;
 use ops::users::WORKER;
 use telemetry::logging::{self, LogFormat};
 use terminal::session::GlobalArgs;
+use worker::Worker;
 
 /// At `info`, the MCP client would log each server's entire self-description.
 const LOG_FILTER: &str = "info,rmcp=warn,async_nats=warn";
@@ -63,18 +64,22 @@ pub fn require_broker(login: WorkerLogin) -> Result<WorkerLogin, Failure> {
     login.absolute()
 }
 
-/// Starts logging, and the rotation of the credential store's key.
-pub fn prepare() {
+pub fn start_logging() {
     logging::start(LOG_FILTER, LogFormat::Text);
-    tokio::spawn(rotate_credentials());
 }
 
-async fn rotate_credentials() {
-    match Store::from_environment().rotate().await {
-        Ok(None) => {}
-        Ok(Some(files)) => {
-            tracing::info!(files, "the credential store now needs only its first key");
+/// If the credential store has a new key, encrypts the workspace's credentials with it, in the background.
+pub fn rotate_credentials(worker: &Worker, workspace: &WorkspaceId) {
+    let store = Store::from_environment();
+    store.share(worker, workspace.as_str());
+    tokio::spawn(async move {
+        match store.rotate().await {
+            Ok(None) => {}
+            Ok(Some(credentials)) => tracing::info!(
+                credentials,
+                "this workspace now needs only the first key of the credential store"
+            ),
+            Err(error) => tracing::warn!(%error, "cannot check the keys of the credential store"),
         }
-        Err(error) => tracing::warn!(%error, "cannot check the keys of the credential store"),
-    }
+    });
 }

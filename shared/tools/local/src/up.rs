@@ -12,6 +12,7 @@
 //! * [`erasure`]: erases data in a stopped store; `store_copy`: replaces the store
 //! * [`erasure_runs`]: follows the projector's erasure runs; `erasure_schedule`: their schedule
 //! * [`child`]: process supervision; [`readiness`]: readiness checks; [`services`]: starts the services
+//! * `front`: starts the gateway
 //! * [`bridges`]: workers that call external tools; [`drafter`]: the optional drafter
 //! * [`project`]: applies the project file; [`connections`]: tools from the console; `servers`: runs those
 //! * [`tenants`]: the broker's users; `tenant_updates`: updates them when workspaces and principals change
@@ -32,6 +33,7 @@ mod encryption;
 pub mod erasure;
 pub mod erasure_runs;
 mod erasure_schedule;
+mod front;
 pub mod identities;
 pub mod project;
 pub mod readiness;
@@ -49,7 +51,6 @@ pub mod tenants;
 use std::{
     collections::{BTreeMap, BTreeSet},
     net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr},
-    sync::Arc,
 };
 
 use anyhow::Context as _;
@@ -60,30 +61,26 @@ use client::{
 };
 use contracts::{event::Service, hold::HoldScope, ids::WorkspaceId, registry::Role};
 use domain::catalogue::Catalogue;
-use edge::{
-    http::{mcp::address::Address, tls::Tls},
-    session::codes::Codes,
-};
-use gateway::{channel_route, connections::Endpoint, oauth, proxy, upstreams::Upstreams};
+use edge::http::mcp::address::Address;
+use gateway::{channel_route, connections::Endpoint, proxy};
 use journal::{
     jetstream::{ConnectOptions, InstallOptions},
     layout::StreamCount,
     permissions::{OPERATOR, caller_name},
 };
-use mcp::{authorization::Authorization, call::WAIT_S_MAX, http::McpEndpoint};
 use ops::{
     install::{Switch, describe_changes},
     keys,
     users::{EVENTS_READER, INSTALLER, Passwords, WORKER},
 };
 use terminal::screen::Screen;
-use tokio::net::TcpListener;
 
 use self::{
     broker::Broker,
     child::Children,
     directory::Directory,
     erasure_runs::{ErasureRuns, ProjectorLink},
+    front::Front,
     setup::LocalSetup,
     tenant_updates::Updater,
     tenants::Tenants,
@@ -307,13 +304,14 @@ async fn start_services(
         directory.connections(),
         args.allow_private_tools,
     );
-    let socket = (listener, encryption);
-    let address = Address::new(&url, args.console_url.as_deref())
-        .and_then(Address::with_configured_origins)
-        .map_err(|error| Failure::Usage(error.to_string()))?;
     let channels = channels::Endpoint::default();
-    let routes = channel_route::to(&channels).merge(connections.clone().routes());
-    let codes = start_gateway(socket, upstreams, address, routes, directory, children)?;
+    let front = Front {
+        listener,
+        tls: encryption,
+        address: public_address(&url, args)?,
+        routes: channel_route::to(&channels).merge(connections.clone().routes()),
+        upstreams,
+    };
 
     let context = Context {
         url,
@@ -331,6 +329,7 @@ async fn start_services(
         checkpoint_key: Some(checkpoint_key.to_string()),
         keys: Some(directory.keys()),
     };
+    let codes = Box::pin(front.start(directory, &context, passwords.as_ref(), children)).await?;
     let bridges = bridges::start(&settings.bridges, directory, &context, children).await?;
     let reader = options(&context.nats_url, OPERATOR, streams, passwords.as_ref())?.tls(tls);
     let catalogue = ops::log::catalogue(&reader).await?;
@@ -351,30 +350,10 @@ async fn start_services(
     })
 }
 
-/// Returns the store of the gateway's sign-in codes.
-fn start_gateway(
-    (listener, tls): (TcpListener, Option<Arc<Tls>>),
-    upstreams: Upstreams,
-    address: Address,
-    routes: axum::Router,
-    directory: &Directory,
-    children: &mut Children,
-) -> Result<Codes, Failure> {
-    let settings = oauth::Settings {
-        session_key: directory.session_key(),
-        sign_ins: directory.client_sign_ins(),
-        call_wait_ms_max: WAIT_S_MAX * 1000,
-    };
-    let api = upstreams.token_client()?;
-    let oauth = Arc::new(oauth::Server::open(settings, api.clone(), address.clone())?);
-    let codes = Codes::default();
-    let mcp = McpEndpoint::new(Authorization::new(api, address, oauth.clone()));
-    children.start_task(|stop| {
-        let own = mcp.routes(stop.clone()).merge(routes);
-        let own = own.merge(oauth.routes(stop.clone()));
-        proxy::serve(codes.clone(), listener, tls, upstreams, own, stop)
-    });
-    Ok(codes)
+fn public_address(url: &str, args: &Args) -> Result<Address, Failure> {
+    Address::new(url, args.console_url.as_deref())
+        .and_then(Address::with_configured_origins)
+        .map_err(|error| Failure::Usage(error.to_string()))
 }
 
 fn metrics_url((service, address): (Service, SocketAddr)) -> (Service, String) {

@@ -3,7 +3,7 @@
 use std::{ffi::OsString, fs, path::PathBuf};
 
 use client::{
-    context::{Context, NatsTls, absolute},
+    context::{Context, NatsTls, WORKSPACE_VARIABLE, absolute},
     failure::Failure,
 };
 use contracts::ids::WorkspaceId;
@@ -11,9 +11,6 @@ use edge::config::names;
 use ops::users::WORKER;
 use tokio::process::Command;
 use worker::{Limits, Tls, Worker};
-
-/// The variable with the workspace whose skills a worker serves.
-pub const WORKSPACE: &str = "CONTROL_PLANE_WORKSPACE";
 
 #[derive(Debug, Clone)]
 pub struct WorkerLogin {
@@ -76,7 +73,10 @@ impl WorkerLogin {
         for (name, value) in [
             (names::NATS_URL, Some(OsString::from(&self.url))),
             (names::NATS_USER, Some(OsString::from(&self.user))),
-            (WORKSPACE, Some(OsString::from(self.workspace.as_str()))),
+            (
+                WORKSPACE_VARIABLE,
+                Some(OsString::from(self.workspace.as_str())),
+            ),
             (names::NATS_PASSWORD_FILE, file(&self.password_file)),
             (names::NATS_CA_FILE, file(&self.tls.ca_file)),
             (names::NATS_CERT_FILE, file(&self.tls.cert_file)),

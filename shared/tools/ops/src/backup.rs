@@ -184,7 +184,7 @@ async fn snapshot_streams(
             | Stage::Archive
             | Stage::Catalogue
             | Stage::Objects
-            | Stage::AccessLog => {}
+            | Stage::Independent => {}
         }
         let taken = names.into_iter().map(|name| {
             let consumers = consumers.remove(&name).unwrap_or_default();

@@ -31,6 +31,9 @@ pub const BACKUP: &str = "backup";
 /// The broker user of the first workspace's workers.
 pub const WORKER: &str = "worker";
 
+/// The broker user of the gateway.
+pub const GATEWAY: &str = "gateway";
+
 const WORKER_PREFIX: &str = "worker-";
 
 /// Returns the broker user of an additional workspace's workers. Unlike a principal's user, it contains no dot.
@@ -147,7 +150,7 @@ pub struct UserInputs<'a> {
 }
 
 /// Returns the permissions of the broker users: one user for each service, one for each workspace's workers, and one
-/// each for installing, archiving, backups and reading.
+/// each for the gateway, installing, archiving, backups and reading.
 pub fn user_permissions(inputs: &UserInputs<'_>) -> BTreeMap<String, Permissions> {
     let streams = inputs.streams;
     let worker = match inputs.entry_points {
@@ -168,6 +171,7 @@ pub fn user_permissions(inputs: &UserInputs<'_>) -> BTreeMap<String, Permissions
     allowed.insert(INSTALLER.to_owned(), permissions::installer(INSTALLER));
     allowed.insert(BACKUP.to_owned(), permissions::backup(BACKUP));
     allowed.insert(OPERATOR.to_owned(), permissions::reader(streams));
+    allowed.insert(GATEWAY.to_owned(), permissions::gateway(GATEWAY));
     allowed.insert(WORKER.to_owned(), worker);
     for workspace in inputs
         .workers

@@ -41,7 +41,7 @@ pub use contracts::operations::intent::CONFIRMATION_CHANNEL;
 
 pub use ::rules::{people::LOCAL_APPROVER, report};
 
-pub const FILE_NAME: &str = "controlplane.yaml";
+pub const FILE_NAME: &str = client::context::PROJECT_FILE;
 pub const LOCK_NAME: &str = "controlplane.lock";
 
 /// The agent that makes the calls of schedules that name no other. Nobody receives its token.

@@ -45,7 +45,7 @@ impl Accounts {
         }
         let key = provider.registration_key(redirect_uri);
         let locked = self.store.section(self.skill.as_str(), None).lock().await?;
-        let mut known: Vec<Registration> = locked.section.read(FILE)?.unwrap_or_default();
+        let mut known: Vec<Registration> = locked.section.read(FILE).await?.unwrap_or_default();
         known.retain(|it| {
             unfinished != Some(it.client.id.as_str())
                 || now_ms() < it.registered_at_ms + REPLACEMENT_AGE_MS_MIN
@@ -62,14 +62,14 @@ impl Accounts {
             client: client.clone(),
             registered_at_ms: now_ms(),
         });
-        locked.write(FILE, &known)?;
+        locked.write(FILE, &known).await?;
         Ok(client)
     }
 
     pub(super) async fn forget_client(&self, id: &str) -> Result<(), CredentialsError> {
         let locked = self.store.section(self.skill.as_str(), None).lock().await?;
-        let mut known: Vec<Registration> = locked.section.read(FILE)?.unwrap_or_default();
+        let mut known: Vec<Registration> = locked.section.read(FILE).await?.unwrap_or_default();
         known.retain(|it| it.client.id != id);
-        Ok(locked.write(FILE, &known)?)
+        Ok(locked.write(FILE, &known).await?)
     }
 }

@@ -88,7 +88,8 @@ impl Accounts {
         crate::server::parse_url(redirect_uri).map_err(|it| Cause::Permanent.error(it))?;
         let provider = authorizer.discover(kind).await?;
         let section = self.store.section(self.skill.as_str(), Some(user));
-        let unfinished = read_pending(&section)?
+        let unfinished = read_pending(&section)
+            .await?
             .pop()
             .map(|it| it.attempt.endpoint.client.id);
         let client = self
@@ -96,7 +97,7 @@ impl Accounts {
             .await?;
         let (url, attempt) = authorizer.begin(&provider, client, redirect_uri)?;
         let locked = section.lock().await?;
-        let mut pending = read_pending(&section)?;
+        let mut pending = read_pending(&section).await?;
         if pending.len() >= PENDING_MAX {
             pending.remove(0);
         }
@@ -104,7 +105,7 @@ impl Accounts {
             recipient: self.recipient,
             attempt,
         });
-        locked.write(PENDING, &pending)?;
+        locked.write(PENDING, &pending).await?;
         Ok(BridgeReply::SignIn { url })
     }
 
@@ -117,7 +118,7 @@ impl Accounts {
         let slot = self.slot(user, id);
         let locked = slot.section.lock().await?;
         // Approvals refer to the ID, so a repeated request never replaces its credential.
-        if let Some(record) = slot.section.read::<Record>(&slot.name)? {
+        if let Some(record) = slot.section.read::<Record>(&slot.name).await? {
             let account = record.credential.account();
             return Ok(BridgeReply::Connected { account });
         }
@@ -136,7 +137,7 @@ impl Accounts {
             }
         };
         let account = credential.account();
-        slot.write(&locked, credential)?;
+        slot.write(&locked, credential).await?;
         Ok(BridgeReply::Connected { account })
     }
 
@@ -147,7 +148,7 @@ impl Accounts {
         query: &str,
     ) -> Result<Grant, CredentialsError> {
         let callback = Callback::parse(query);
-        let mut pending = read_pending(&locked.section)?;
+        let mut pending = read_pending(&locked.section).await?;
         let is_match =
             |it: &Pending| it.recipient == self.recipient && it.attempt.matches(&callback);
         let Some(index) = pending.iter().position(is_match) else {
@@ -155,9 +156,9 @@ impl Accounts {
         };
         let attempt = pending.remove(index).attempt;
         if pending.is_empty() {
-            locked.delete(PENDING)?;
+            locked.delete(PENDING).await?;
         } else {
-            locked.write(PENDING, &pending)?;
+            locked.write(PENDING, &pending).await?;
         }
         let client_id = attempt.endpoint.client.id.clone();
         let result = authorizer.finish(attempt, &callback).await;
@@ -180,8 +181,8 @@ impl Accounts {
         // The lock waits for a refresh that would write the file again, and delays a new connection until the
         // revocation has finished.
         let locked = slot.section.lock().await?;
-        let record = slot.section.read::<Record>(&slot.name)?;
-        locked.delete(&slot.name)?;
+        let record = slot.section.read::<Record>(&slot.name).await?;
+        locked.delete(&slot.name).await?;
         if let Some(grant) = record.as_ref().and_then(|it| it.credential.grant())
             && let Err(error) = self.revoke(user, grant).await
         {
@@ -195,8 +196,8 @@ impl Accounts {
         let Some((authorizer, _)) = self.authorizer() else {
             return Err(Cause::Permanent.error("the tool no longer has a sign-in"));
         };
-        let mut others: Vec<Record> = self.store.read_all(Some(user))?;
-        others.extend(self.store.read_all::<Record>(None)?);
+        let mut others: Vec<Record> = self.store.read_all(Some(user)).await?;
+        others.extend(self.store.read_all::<Record>(None).await?);
         let is_in_use = others
             .iter()
             .filter_map(|it| it.credential.grant())
@@ -208,8 +209,8 @@ impl Accounts {
     }
 }
 
-fn read_pending(section: &Section) -> Result<Vec<Pending>, CredentialsError> {
-    Ok(section.read(PENDING)?.unwrap_or_default())
+async fn read_pending(section: &Section) -> Result<Vec<Pending>, CredentialsError> {
+    Ok(section.read(PENDING).await?.unwrap_or_default())
 }
 
 fn parse_key(key: &str) -> Result<Credential, CredentialsError> {

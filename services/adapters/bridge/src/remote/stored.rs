@@ -15,7 +15,10 @@ use crate::{
     store::{Locked, Section},
 };
 
-/// The content of a credential's file.
+/// A rotated refresh token has no other copy. Each attempt to store it waits some seconds for an unavailable broker.
+const SAVE_ATTEMPTS: usize = 30;
+
+/// A credential as it is stored.
 #[derive(Serialize, Deserialize)]
 pub struct Record {
     /// Identifies the server that may receive the credential, and how it receives it.
@@ -61,20 +64,24 @@ impl Credential {
 }
 
 impl Slot {
-    pub fn read(&self) -> Result<Credential, CredentialsError> {
-        match self.section.read::<Record>(&self.name)? {
+    pub async fn read(&self) -> Result<Credential, CredentialsError> {
+        match self.section.read::<Record>(&self.name).await? {
             Some(record) if record.recipient == self.recipient => Ok(record.credential),
             Some(_) => Err(Cause::Expired.error("the tool's server or sign-in settings have changed since the account was connected")),
             None => Err(Cause::Expired.error("the credential store has no readable credential for this account")),
         }
     }
 
-    pub fn write(&self, locked: &Locked, credential: Credential) -> Result<(), CredentialsError> {
+    pub async fn write(
+        &self,
+        locked: &Locked,
+        credential: Credential,
+    ) -> Result<(), CredentialsError> {
         let record = Record {
             recipient: self.recipient,
             credential,
         };
-        Ok(locked.write(&self.name, &record)?)
+        Ok(locked.write(&self.name, &record).await?)
     }
 }
 
@@ -89,7 +96,7 @@ impl StoredCredential {
 
     /// Returns the API key or a valid access token, and registers it for masking. Cancel-safe.
     pub async fn secret(&self, secrets: &Secrets) -> Result<String, CredentialsError> {
-        let secret = match self.slot.read()? {
+        let secret = match self.slot.read().await? {
             Credential::Key(key) => key,
             Credential::Grant(grant) => {
                 let token = self.token_for_server(&grant);
@@ -98,7 +105,7 @@ impl StoredCredential {
                 }
                 match token.filter(|it| self.is_fresh(it)) {
                     Some(token) => token.value.clone(),
-                    None => self.renew().await?,
+                    None => Box::pin(self.renew()).await?,
                 }
             }
         };
@@ -121,7 +128,7 @@ impl StoredCredential {
 
     async fn renew_locked(&self, locked: &Locked) -> Result<String, CredentialsError> {
         // The previous holder of the lock may have renewed or deleted the credential.
-        let mut grant = match self.slot.read()? {
+        let mut grant = match self.slot.read().await? {
             Credential::Key(key) => return Ok(key),
             Credential::Grant(grant) => *grant,
         };
@@ -145,7 +152,7 @@ impl StoredCredential {
         );
         token.postpone_renewal();
         let value = token.value.clone();
-        self.save(&grant, locked)?;
+        self.save(&grant, locked).await?;
         Ok(value)
     }
 
@@ -167,21 +174,26 @@ impl StoredCredential {
         };
         let value = token.value.clone();
         grant.exchanged = Some(token);
-        self.save(grant, locked)?;
+        self.save(grant, locked).await?;
         Ok(value)
     }
 
     async fn refresh(&self, grant: &mut Grant, locked: &Locked) -> Result<(), CredentialsError> {
         // If the store is full or read-only, fail before the refresh token is spent.
-        self.save(grant, locked)?;
+        self.save(grant, locked).await?;
         let result = self.authorizer.refresh(grant).await;
-        self.save(grant, locked)?;
-        result
+        for _ in 1..SAVE_ATTEMPTS {
+            if self.save(grant, locked).await.is_ok() {
+                return result;
+            }
+        }
+        self.save(grant, locked).await.and(result)
     }
 
-    fn save(&self, grant: &Grant, locked: &Locked) -> Result<(), CredentialsError> {
+    async fn save(&self, grant: &Grant, locked: &Locked) -> Result<(), CredentialsError> {
         self.slot
             .write(locked, Credential::Grant(Box::new(grant.clone())))
+            .await
     }
 
     /// With token exchange, the server never receives the token of the sign-in.

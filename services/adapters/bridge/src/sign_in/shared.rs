@@ -70,8 +70,8 @@ impl SharedSignIn {
         }
     }
 
-    pub fn account(&self) -> Option<String> {
-        self.slot.read().ok()?.account()
+    pub async fn account(&self) -> Option<String> {
+        self.slot.read().await.ok()?.account()
     }
 
     pub async fn begin(
@@ -102,7 +102,9 @@ impl SharedSignIn {
             .finish(pending.attempt, &Callback::parse(query))
             .await?;
         let locked = self.slot.section.lock().await?;
-        self.slot.write(&locked, Credential::Grant(Box::new(grant)))
+        self.slot
+            .write(&locked, Credential::Grant(Box::new(grant)))
+            .await
     }
 
     pub(crate) fn credential(&self) -> StoredCredential {

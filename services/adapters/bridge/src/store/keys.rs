@@ -2,12 +2,17 @@
 
 use std::{fs, io::ErrorKind, path::PathBuf};
 
-use auth::{seal::Seal, secret::Secret};
+use auth::{
+    seal::{Purpose, Seal},
+    secret::Secret,
+};
 use contracts::canonical::Digest;
+use serde_json::Value;
+use shared_state::{
+    Cipher, StoreError,
+    directory::{file_error, sync_parent, write_durably},
+};
 
-use super::{StoreError, create_parent, file_error, random, sync_parent, write_durably};
-
-#[derive(Clone)]
 pub struct KeyFile {
     pub path: PathBuf,
     /// Whether a missing file is created. A provided one is not, because its volume may only be unmounted.
@@ -29,24 +34,29 @@ impl KeyFile {
         }
     }
 
-    pub fn read(&self) -> Result<Option<Seal>, StoreError> {
+    fn read(&self) -> Result<Option<Seal>, StoreError> {
         let keys = self.text()?.map(|it| Seal::parse(&Secret::new(&it)));
-        keys.transpose()
-            .map_err(|_| StoreError::Key(self.path.clone()))
+        keys.transpose().map_err(|_| self.invalid())
     }
 
-    pub fn read_or_create(&self) -> Result<Seal, StoreError> {
+    fn read_or_create(&self) -> Result<Seal, StoreError> {
         if let Some(keys) = self.read()? {
             return Ok(keys);
         }
         self.create()?;
-        self.read()?
-            .ok_or_else(|| StoreError::Key(self.path.clone()))
+        self.read()?.ok_or_else(|| self.invalid())
     }
 
     pub fn has_several(&self) -> Result<bool, StoreError> {
         let text = self.text()?.unwrap_or_default();
         Ok(text.lines().filter(|it| !it.trim().is_empty()).count() > 1)
+    }
+
+    fn invalid(&self) -> StoreError {
+        StoreError::Settings(format!(
+            "invalid key file `{}`: put one key on each line, and generate each with `openssl rand -hex 32`",
+            self.path.display()
+        ))
     }
 
     fn text(&self) -> Result<Option<String>, StoreError> {
@@ -62,8 +72,7 @@ impl KeyFile {
         let temporary = self
             .path
             .with_extension(Digest::from_bytes(random()?).to_string());
-        let linked = create_parent(&self.path)
-            .and_then(|()| write_durably(&temporary, &key))
+        let linked = write_durably(&temporary, key.as_bytes())
             .and_then(|()| fs::hard_link(&temporary, &self.path));
         let removed = fs::remove_file(&temporary);
         let created = match linked {
@@ -72,4 +81,24 @@ impl KeyFile {
         };
         created.map_err(file_error(&self.path))
     }
+}
+
+impl Cipher for KeyFile {
+    fn seal(&self, value: &Value) -> Result<String, StoreError> {
+        let keys = self.read_or_create()?;
+        let sealed = keys.seal(Purpose::ToolCredential, value, random()?);
+        sealed.ok_or(StoreError::Encryption)
+    }
+
+    fn open(&self, text: &str) -> Result<Option<Value>, StoreError> {
+        Ok(self
+            .read()?
+            .and_then(|it| it.open(Purpose::ToolCredential, text)))
+    }
+}
+
+fn random() -> Result<[u8; 32], StoreError> {
+    let mut bytes = [0; 32];
+    getrandom::fill(&mut bytes).map_err(|_| StoreError::Encryption)?;
+    Ok(bytes)
 }

@@ -10,10 +10,15 @@ use bridge::{
     remote::Connection,
     store::Store,
 };
-use contracts::canonical::Digest;
+use contracts::{canonical::Digest, requester::Requester};
+use journal::{
+    jetstream::{ConnectOptions, InstallOptions, install},
+    layout::StreamCount,
+};
 use serde_json::{Value, json};
 use tempfile::TempDir;
-use worker::{Failure, Reply, Response};
+use testkit::nats::{NatsServer, ServerOptions};
+use worker::{Failure, Limits, Reply, Response, Worker};
 
 use crate::{cli::assert_contains, issuer::Issuer, served::failure};
 
@@ -25,6 +30,13 @@ struct Tool {
     directory: TempDir,
     issuer: Arc<Issuer>,
     settings: Value,
+    /// If present, each bridge is on a host of its own.
+    broker: Option<(NatsServer, Worker)>,
+}
+
+fn requester(connection: &str) -> Requester {
+    let requester = json!({ "principal": "ann", "user": "ann", "connectionId": connection, "session": Digest::of(b"") });
+    serde_json::from_value(requester).unwrap()
 }
 
 impl Tool {
@@ -41,6 +53,7 @@ impl Tool {
             directory,
             issuer,
             settings,
+            broker: None,
         };
         tool.set_keys(&["a"]);
         tool
@@ -56,7 +69,30 @@ impl Tool {
     }
 
     fn store(&self) -> Store {
-        Store::new(self.path("store"), self.path("key"))
+        let Some((_, worker)) = &self.broker else {
+            return Store::new(self.path("store"), self.path("key"));
+        };
+        let host = tempfile::tempdir_in(&self.directory).unwrap().keep();
+        let store = Store::new(host, self.path("key"));
+        store.share(worker, "demo");
+        store
+    }
+
+    async fn start_broker(&mut self) {
+        let server = NatsServer::start(ServerOptions::default()).await;
+        let options = ConnectOptions::new(server.url(), "installer");
+        install(&options, InstallOptions::new(StreamCount::ONE))
+            .await
+            .unwrap();
+        let worker = Worker::connect(&server.url(), "worker", "", Limits::default()).await;
+        self.broker = Some((server, worker.unwrap()));
+    }
+
+    /// Returns a tool whose bridges share a directory, and one whose bridges share only the broker.
+    async fn in_both_places(personal: Value) -> [Self; 2] {
+        let mut on_hosts = Self::new(personal.clone()).await;
+        on_hosts.start_broker().await;
+        [Self::new(personal).await, on_hosts]
     }
 
     fn file(&self, id: &str) -> PathBuf {
@@ -133,10 +169,7 @@ impl Tool {
     }
 
     async fn account(&self, id: &str) -> Result<Account, Failure> {
-        let requester = json!({ "principal": "ann", "user": "ann", "connectionId": id, "session": Digest::of(b"") });
-        self.bridge()
-            .resolve(Some(&serde_json::from_value(requester).unwrap()))
-            .await
+        self.bridge().resolve(Some(&requester(id))).await
     }
 
     async fn error_code(&self, id: &str) -> String {
@@ -238,16 +271,36 @@ async fn a_file_is_private_and_valid_only_for_its_user_and_server() {
 
 #[tokio::test]
 async fn keys_rotate_and_a_missing_key_file_expires_nothing() {
-    let tool = Tool::new(json!({ "query": "key" })).await;
+    for tool in Tool::in_both_places(json!({ "query": "key" })).await {
+        tool.enter_key("ann", FIRST).await;
+        fs::remove_file(tool.path("key")).unwrap();
+        assert_eq!(tool.error_code(FIRST).await, "CREDENTIALS_UNAVAILABLE");
+        tool.set_keys(&["b"]);
+        assert_eq!(tool.error_code(FIRST).await, EXPIRED);
+        tool.set_keys(&["b", "a"]);
+        assert_eq!(tool.store().rotate().await.unwrap(), Some(1));
+        tool.set_keys(&["b"]);
+        assert!(tool.account(FIRST).await.is_ok());
+    }
+}
+
+#[tokio::test]
+async fn a_credential_moves_to_the_broker_when_its_host_uses_it() {
+    let mut tool = Tool::new(json!({ "query": "key" })).await;
     tool.enter_key("ann", FIRST).await;
-    fs::remove_file(tool.path("key")).unwrap();
-    assert_eq!(tool.error_code(FIRST).await, "CREDENTIALS_UNAVAILABLE");
-    tool.set_keys(&["b"]);
+    tool.enter_key("bob", SECOND).await;
+    let (store, file) = (tool.store(), tool.file(FIRST));
+    tool.start_broker().await;
     assert_eq!(tool.error_code(FIRST).await, EXPIRED);
-    tool.set_keys(&["b", "a"]);
-    assert_eq!(tool.store().rotate().await.unwrap(), Some(1));
-    tool.set_keys(&["b"]);
+    store.share(&tool.broker.as_ref().unwrap().1, "demo");
+    let upgraded = Accounts::new(&"notes".parse().unwrap(), &tool.tools(), &store).unwrap();
+    assert!(upgraded.resolve(Some(&requester(FIRST))).await.is_ok());
     assert!(tool.account(FIRST).await.is_ok());
+    assert!(!file.exists() && tool.file(SECOND).exists());
+
+    // An outage must not ask the user to connect again.
+    tool.broker.as_ref().unwrap().0.kill9().await;
+    assert_eq!(tool.error_code(FIRST).await, "CREDENTIALS_UNAVAILABLE");
 }
 
 #[tokio::test]
@@ -301,43 +354,46 @@ async fn unsafe_authorization_servers_are_rejected() {
 
 #[tokio::test]
 async fn a_cancelled_refresh_is_stored_and_not_repeated_by_another_bridge() {
-    let tool = Tool::new(json!(true)).await;
-    tool.sign_in(FIRST).await;
-    let cancelled = tool.rejected_connection().await;
-    let other = tool.rejected_connection().await;
-    let gate = tool.issuer.gate.write().await;
-    tokio::select! {
-        _ = cancelled.credentials() => panic!("the refresh did not wait"),
-        () = tool.issuer.refresh_started.notified() => {}
+    for tool in Tool::in_both_places(json!(true)).await {
+        tool.sign_in(FIRST).await;
+        let cancelled = tool.rejected_connection().await;
+        let other = tool.rejected_connection().await;
+        let gate = tool.issuer.gate.write().await;
+        tokio::select! {
+            _ = cancelled.credentials() => panic!("the refresh did not wait"),
+            () = tool.issuer.refresh_started.notified() => {}
+        }
+        let (renewed, ()) = tokio::join!(other.credentials(), async { drop(gate) });
+        assert_eq!(renewed.unwrap().headers["authorization"], "Bearer access-2");
+        assert_eq!(tool.issuer.requests(), ["register", "code", "refresh-1"]);
     }
-    let (renewed, ()) = tokio::join!(other.credentials(), async { drop(gate) });
-    assert_eq!(renewed.unwrap().headers["authorization"], "Bearer access-2");
-    assert_eq!(tool.issuer.requests(), ["register", "code", "refresh-1"]);
 }
 
 #[tokio::test]
 async fn a_refresh_does_not_undo_a_deletion() {
-    let tool = Tool::new(json!(true)).await;
-    tool.sign_in(FIRST).await;
-    let connection = tool.rejected_connection().await;
-    let gate = tool.issuer.gate.write().await;
-    let refresh = tokio::spawn(async move { connection.credentials().await.is_ok() });
-    tool.issuer.refresh_started.notified().await;
-    tokio::join!(tool.delete(FIRST), async { drop(gate) });
-    assert!(refresh.await.unwrap());
-    assert_eq!(tool.error_code(FIRST).await, EXPIRED);
-    assert_eq!(tool.issuer.requests()[3..], ["revoke refresh-2"]);
+    for tool in Tool::in_both_places(json!(true)).await {
+        tool.sign_in(FIRST).await;
+        let connection = tool.rejected_connection().await;
+        let gate = tool.issuer.gate.write().await;
+        let refresh = tokio::spawn(async move { connection.credentials().await.is_ok() });
+        tool.issuer.refresh_started.notified().await;
+        tokio::join!(tool.delete(FIRST), async { drop(gate) });
+        assert!(refresh.await.unwrap());
+        assert_eq!(tool.error_code(FIRST).await, EXPIRED);
+        assert_eq!(tool.issuer.requests()[3..], ["revoke refresh-2"]);
+    }
 }
 
 #[tokio::test]
 async fn only_the_last_connection_to_an_account_is_revoked() {
-    let tool = Tool::new(json!(true)).await;
-    tool.sign_in(FIRST).await;
-    tool.sign_in(SECOND).await;
-    for id in [FIRST, SECOND, SECOND] {
-        tool.delete(id).await;
+    for tool in Tool::in_both_places(json!(true)).await {
+        tool.sign_in(FIRST).await;
+        tool.sign_in(SECOND).await;
+        for id in [FIRST, SECOND, SECOND] {
+            tool.delete(id).await;
+        }
+        assert_eq!(tool.issuer.requests()[3..], ["revoke refresh-2"]);
     }
-    assert_eq!(tool.issuer.requests()[3..], ["revoke refresh-2"]);
 }
 
 #[tokio::test]

@@ -12,7 +12,7 @@ pub const PREFIX: &str = "/v1/";
 
 /// The pages of the web console. The projector serves the same document for each, and its script renders the page
 /// for the path.
-pub const PAGES: [&str; 18] = [
+pub const PAGES: [&str; 19] = [
     "/",
     "/setup",
     "/agents",
@@ -31,7 +31,11 @@ pub const PAGES: [&str; 18] = [
     "/log",
     "/health",
     "/sign-in",
+    CONSENT_PAGE,
 ];
+
+/// The page on which a user allows an MCP client. It is the authorization endpoint of the gateway.
+pub const CONSENT_PAGE: &str = "/oauth/authorize";
 
 /// The path of the web console's scripts, styles and images.
 pub const ASSETS: &str = "/assets/{file}";

@@ -16,7 +16,7 @@ const TOKEN_PREFIX: &str = "cpd_";
 /// A client chooses its own name, which is stored in each of its events.
 const NAME_CHARS_MAX: usize = 64;
 
-/// The credential with which `up` calls the API for a local user's client. The client never receives it.
+/// The credential with which the gateway calls the API for a local user's client. The client never receives it.
 #[derive(Serialize, Deserialize)]
 pub struct Delegation {
     /// The hash of the user's token. The delegation is valid only while that token is.

@@ -11,6 +11,7 @@ use axum::http::{
     HeaderMap, HeaderName, Method,
     header::{RETRY_AFTER, WWW_AUTHENTICATE},
 };
+use futures::future::{self, BoxFuture};
 use tower_http::cors::{AllowHeaders, AllowOrigin, CorsLayer};
 
 /// How long browsers cache a preflight response.
@@ -21,8 +22,18 @@ pub trait Issuer: Send + Sync {
     /// Returns where the sender of a request with these headers can sign in.
     fn servers(&self, headers: &HeaderMap) -> AuthorizationServers;
 
-    /// Returns the API credential for a token that was sent to `path`, or the reason for rejecting the token.
-    fn api_token(&self, token: &str, path: &str) -> Result<String, &'static str>;
+    /// Returns the API credential for a token that was sent to `path`.
+    fn api_token<'a>(
+        &'a self,
+        token: &'a str,
+        path: &'a str,
+    ) -> BoxFuture<'a, Result<String, TokenError>>;
+}
+
+pub enum TokenError {
+    Rejected(&'static str),
+    /// The token cannot be checked now, so the client must keep it.
+    Unavailable(String),
 }
 
 /// External providers, whose tokens the API verifies.
@@ -31,8 +42,12 @@ impl Issuer for AuthorizationServers {
         self.clone()
     }
 
-    fn api_token(&self, token: &str, _: &str) -> Result<String, &'static str> {
-        Ok(token.to_owned())
+    fn api_token<'a>(
+        &'a self,
+        token: &'a str,
+        _: &'a str,
+    ) -> BoxFuture<'a, Result<String, TokenError>> {
+        Box::pin(future::ok(token.to_owned()))
     }
 }
 

@@ -16,7 +16,7 @@ use serde::{Deserialize, de::IgnoredAny};
 use serde_json::{Map, Value, json};
 
 use self::streams::{
-    StreamDefinition, access_stream, all_streams, inbox_stream, is_republished, with_republish,
+    StreamDefinition, all_streams, inbox_stream, is_republished, optional_streams, with_republish,
 };
 pub(super) use self::streams::{binding_of, set_binding};
 use super::{
@@ -104,7 +104,7 @@ pub async fn install(
     let inboxes = install.inboxes.iter();
     let inboxes = inboxes.map(|workspace| inbox_stream(install.streams, workspace));
     let definitions = all_streams(install.streams).into_iter();
-    let definitions = definitions.chain([access_stream(install.streams)]);
+    let definitions = definitions.chain(optional_streams(install.streams));
     for mut definition in definitions.chain(inboxes) {
         if definition.name == ARCHIVE {
             let window = install.archive_window.get().to_string();
@@ -171,16 +171,20 @@ pub(super) async fn bind(link: &Link, binding: &Binding) -> Result<(), ConnectEr
     send(link, "UPDATE", ARCHIVE, settings).await
 }
 
-/// Creates the access log's stream, with as many replicas as the catalog, unless it exists.
-pub(super) async fn ensure_access_log(link: &Link, count: StreamCount) -> Result<(), ConnectError> {
-    let mut definition = access_stream(count);
-    if find(link, &definition.name).await?.is_some() {
-        return Ok(());
-    }
+/// Creates the optional streams that are missing, with as many replicas as the catalog.
+pub(super) async fn ensure_optional_streams(
+    link: &Link,
+    count: StreamCount,
+) -> Result<(), ConnectError> {
     let catalogue = find(link, &StreamId::Catalogue.name()).await?;
     let replicas = catalogue.and_then(|it| it.get("num_replicas")?.as_u64());
-    definition.set("num_replicas", json!(replicas.unwrap_or(1)));
-    send(link, "CREATE", &definition.name, definition.settings).await
+    for mut definition in optional_streams(count) {
+        if find(link, &definition.name).await?.is_none() {
+            definition.set("num_replicas", json!(replicas.unwrap_or(1)));
+            send(link, "CREATE", &definition.name, definition.settings).await?;
+        }
+    }
+    Ok(())
 }
 
 /// Returns `true` if this connection uses the broker's default account. A user that is not allowed to query its

@@ -38,7 +38,7 @@ use super::{
     connect::{ConnectError, open},
     link::Link,
     options::ConnectOptions,
-    settings::{INSUFFICIENT_STORAGE, binding_of, ensure_access_log, set_binding},
+    settings::{INSUFFICIENT_STORAGE, binding_of, ensure_optional_streams, set_binding},
 };
 use crate::layout::{
     ACCESS, ARCHIVE, INBOX, LEGACY_BUDGETS, OBJECTS, REJECTED, StreamCount, TIMERS,
@@ -61,7 +61,7 @@ const RESPONSE_TIMEOUT: Duration = Duration::from_secs(30);
 /// The maximum number of unacknowledged bytes that the broker sends. Up to 64 streams are exported concurrently.
 const UNACKNOWLEDGED_BYTES_MAX: usize = 1024 * 1024;
 
-/// The common prefix of all stream names except the access log's.
+/// The common prefix of the names of the streams in a backup, except the access log's.
 const STREAM_PREFIX: &str = "CONTROL_PLANE";
 
 fn is_own_stream(name: &str) -> bool {
@@ -112,8 +112,8 @@ pub enum Stage {
     Archive,
     Catalogue,
     Objects,
-    /// Independent of the other streams.
-    AccessLog,
+    /// The access log and the shared state.
+    Independent,
 }
 
 impl Stage {
@@ -123,7 +123,7 @@ impl Stage {
             inbox if inbox.starts_with(INBOX) => Self::Inboxes,
             ARCHIVE | LEGACY_BUDGETS => Self::Archive,
             OBJECTS => Self::Objects,
-            ACCESS => Self::AccessLog,
+            ACCESS | contracts::shared_state::STREAM => Self::Independent,
             catalogue if catalogue == StreamId::Catalogue.name() => Self::Catalogue,
             _ => Self::Log,
         }
@@ -273,8 +273,15 @@ impl SnapshotClient {
         }
     }
 
-    /// Lists the names of all control plane streams, ordered by [`Stage`].
+    /// Lists the names of the streams that belong in a backup, ordered by [`Stage`].
     pub async fn streams(&self) -> Result<Vec<String>, SnapshotError> {
+        let mut names = self.stream_names().await?;
+        names.retain(|name| is_own_stream(name));
+        names.sort_by_key(|name| (Stage::of(name), name.clone()));
+        Ok(names)
+    }
+
+    async fn stream_names(&self) -> Result<Vec<String>, SnapshotError> {
         #[derive(Deserialize)]
         struct Page {
             total: usize,
@@ -288,12 +295,9 @@ impl SnapshotClient {
             let is_last = found.is_empty() || names.len() + found.len() >= page.total;
             names.extend(found);
             if is_last {
-                break;
+                return Ok(names);
             }
         }
-        names.retain(|name| is_own_stream(name));
-        names.sort_by_key(|name| (Stage::of(name), name.clone()));
-        Ok(names)
     }
 
     /// Lists the durable consumers of a stream. Call this before exporting any stream, so that the snapshots
@@ -450,9 +454,9 @@ impl SnapshotClient {
         Ok(info.state)
     }
 
-    /// Creates the access log's stream if a restored backup did not contain it.
-    pub async fn ensure_access_log(&self, count: StreamCount) -> Result<(), ConnectError> {
-        ensure_access_log(&self.link, count).await
+    /// Creates the streams that a restored backup did not contain.
+    pub async fn ensure_optional_streams(&self, count: StreamCount) -> Result<(), ConnectError> {
+        ensure_optional_streams(&self.link, count).await
     }
 
     /// Stores the record of a backup or restore. See [`crate::access::AccessLog::store`].

@@ -105,6 +105,7 @@ async fn connecting_fails_until_the_log_is_installed() {
             "CONTROL_PLANE_REFUSED",
             "CONTROL_PLANE_SPENT",
             "CP_ACCESS_LOG",
+            "CP_SHARED",
             "CONTROL_PLANE_INBOX_acme",
             "CONTROL_PLANE_INBOX_globex",
         ]

@@ -93,7 +93,7 @@ async fn serve_project(
     if channels.is_none() && !project.file.channels.is_empty() {
         screen.note(
             "note",
-            "the channels are not running here: pass `--channels ADDRESS` on one host",
+            "the channels are not running here: `controlplane service gateway` runs them",
         );
     }
     if channels.is_none() && skills.is_empty() {
@@ -110,8 +110,9 @@ async fn serve_project(
         withholds_aws: false,
     };
     let stop = Stop::on_signals()?;
-    workers::prepare();
+    workers::start_logging();
     let worker = settings.login.connect().await?;
+    workers::rotate_credentials(&worker, &settings.login.workspace);
     tracing::info!(skills = skills.join(", "), "{READY}");
     let channels = async {
         let Some(address) = channels else {
@@ -178,8 +179,9 @@ async fn serve(files: Vec<BridgeFile>, login: &WorkerLogin) -> Result<(), Failur
     let stop = Stop::on_signals()?.graceful_token();
     let bridge =
         Bridge::new(files).map_err(|error: BridgeFileError| Failure::Usage(error.to_string()))?;
-    workers::prepare();
+    workers::start_logging();
     let worker = login.connect().await?;
+    workers::rotate_credentials(&worker, &login.workspace);
     let skills: Vec<String> = bridge.served_skills().collect();
     tracing::info!(skills = skills.join(", "), "{READY}");
     let served = bridge.serve(&worker, login.workspace.as_str(), &stop).await;

@@ -3,6 +3,8 @@
 //! The binary dispatches on the name that it was invoked as. Invoked as `planner`, it runs only the planner. As a
 //! result, `ps` and `top` show each service by name, and a link with that name works like a dedicated binary.
 
+mod broker;
+mod gateway;
 mod runner;
 
 use std::{env, fs, os::unix::process::CommandExt as _, path::Path, process::ExitCode};
@@ -34,6 +36,8 @@ pub enum Command {
     /// Send notifications about pending work and failures
     #[command(disable_help_flag = true)]
     Notifier(ServiceArgs),
+    /// Serve MCP clients, their sign-in, and the channels of a project file
+    Gateway(Box<gateway::Args>),
     /// Run the MCP servers, HTTP APIs and functions of a project file, and follow `apply`
     Runner(Box<runner::Args>),
 }
@@ -78,6 +82,11 @@ pub async fn exec_service(command: Command, global: &GlobalArgs) -> Result<ExitC
         Command::Executor(words) => (Service::Executor, words),
         Command::Projector(words) => (Service::Projector, words),
         Command::Notifier(words) => (Service::Notifier, words),
+        Command::Gateway(args) => {
+            return Box::pin(gateway::run(*args, global))
+                .await
+                .map(|()| ExitCode::SUCCESS);
+        }
         Command::Runner(args) => {
             return Box::pin(runner::run(*args, global))
                 .await

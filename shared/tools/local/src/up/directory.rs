@@ -194,7 +194,12 @@ impl Directory {
         self.secrets().join("checkpoints.pem")
     }
 
-    /// Returns the path of the file that lists the MCP clients that users have signed in to.
+    /// Returns where the gateway keeps its state if the broker cannot.
+    pub fn gateway_state(&self) -> PathBuf {
+        self.root().join("gateway")
+    }
+
+    /// Returns the path of the file in which releases before 0.4.0 kept the sign-ins of MCP clients.
     pub fn client_sign_ins(&self) -> PathBuf {
         self.secrets().join("client-sign-ins.json")
     }

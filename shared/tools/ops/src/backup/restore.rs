@@ -147,7 +147,7 @@ impl Restore<'_> {
                 .await
                 .map_err(snapshot_error)?;
         }
-        let created = client.ensure_access_log(self.broker.streams).await;
+        let created = client.ensure_optional_streams(self.broker.streams).await;
         created.map_err(connection_error)?;
         let reason = format!(
             "restored the backup taken at {}: later records are lost",

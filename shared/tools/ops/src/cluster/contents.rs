@@ -3,8 +3,11 @@
 use std::fs;
 
 use anyhow::Context as _;
-use auth::identity::{document::Document, mcp::AuthorizationServers};
-use client::failure::{Failure, format_findings};
+use auth::identity::document::Document;
+use client::{
+    context::{PROJECT_FILE, PROJECT_VARIABLE, WORKSPACE_VARIABLE},
+    failure::{Failure, format_findings},
+};
 use contracts::event::Service;
 use edge::config::{archive, names};
 use host::clock::{Ambient as _, System};
@@ -17,9 +20,9 @@ use serde_json::json;
 use super::{
     authority::Authority,
     bundle::{self, Bundle, Readers, Services},
-    directory::{self, Definition, Directory, ETC, INTAKE_PORT, PROJECTOR_PORT},
+    directory::{self, Definition, Directory, ETC, GATEWAY_PORT, INTAKE_PORT, PROJECTOR_PORT},
 };
-use crate::users::{UserInputs, callers, password_file, principal_users, users};
+use crate::users::{GATEWAY, UserInputs, WORKER, callers, password_file, principal_users, users};
 
 const HEADER: &str = "# Written by `controlplane cluster join`, which overwrites changes.";
 
@@ -30,7 +33,15 @@ const CERTIFICATE: &str = "/etc/control-plane/tls/tls.crt";
 const KEY: &str = "/etc/control-plane/tls/tls.key";
 const SESSION_KEY: &str = "/etc/control-plane/keys/sessions.key";
 const PROVIDERS: &str = "/etc/control-plane/identity-providers.json";
+const CREDENTIALS_KEY: &str = "/etc/control-plane/keys/credentials.key";
+
+/// The runner's user cannot enter the services' directory `tls`.
+const RUNNER_CA: &str = "/etc/control-plane/broker-ca.crt";
+
+/// Each of these files enables a unit. `mcp.env` is the operator's, and selects `controlplane mcp` instead of the gateway.
+const GATEWAY_SETTINGS: &str = "/etc/control-plane/gateway.env";
 const MCP_SETTINGS: &str = "/etc/control-plane/mcp.env";
+const RUNNER_SETTINGS: &str = "/etc/control-plane/project.env";
 
 const NGINX: &str = include_str!("../../../../../deploy/ingress/nginx.conf");
 const NGINX_TLS: &str = include_str!("../../../../../deploy/ingress/encrypted.conf");
@@ -72,10 +83,11 @@ impl<'a> Contents<'a> {
                 storage: self.definition.storage.clone(),
             });
             self.add_operator_files(&mut bundle, "")?;
-            let sign_in = authorization_servers(&bundle)?;
+            check_providers(&bundle)?;
             self.add_secrets(&mut bundle)?;
             self.add_settings(&mut bundle)?;
-            self.add_ingress(&mut bundle, &sign_in)?;
+            self.add_runner(&mut bundle)?;
+            self.add_ingress(&mut bundle)?;
         }
         Ok(bundle)
     }
@@ -142,7 +154,8 @@ impl<'a> Contents<'a> {
         for user in Service::ALL
             .map(Service::as_str)
             .into_iter()
-            .chain([archive::USER])
+            .chain([archive::USER, GATEWAY])
+            .chain(self.definition.project.as_ref().map(|_| WORKER))
         {
             let path = format!("{}/{}", bundle::PASSWORDS, password_file(user));
             bundle.add(
@@ -217,66 +230,109 @@ impl<'a> Contents<'a> {
             generated(&common),
         );
 
-        for (service, port) in [
-            (Service::Intake, INTAKE_PORT),
-            (Service::Projector, PROJECTOR_PORT),
+        let mut intake = self.listener(bundle, INTAKE_PORT);
+        let mut projector = self.listener(bundle, PROJECTOR_PORT);
+        for lines in [&mut intake, &mut projector] {
+            lines.push(format!("Environment={}=on", names::NATS_API));
+        }
+        if let Some(Location::Directory(path)) = &definition.storage {
+            let optional = format!("-{}", path.display()).replace('%', "%%");
+            projector.push(format!("ReadWritePaths={}", json!(optional)));
+        }
+        add_drop_in(bundle, Service::Intake.as_str(), &intake);
+        add_drop_in(bundle, Service::Projector.as_str(), &projector);
+        Ok(())
+    }
+
+    /// Returns the unit settings of a service that the ingresses of all hosts use.
+    fn listener(&self, bundle: &Bundle, port: u16) -> Vec<String> {
+        let address = self.definition.listen_address(port);
+        let mut lines = vec![
+            "[Service]".to_owned(),
+            format!("Environment={}={address}", names::LISTEN),
+            format!("Environment={}={CERTIFICATE}", names::TLS_CERT_FILE),
+            format!("Environment={}={KEY}", names::TLS_KEY_FILE),
+            format!("Environment={}=%d/sessions", names::SESSION_KEY_FILE),
+            format!("LoadCredential=sessions:{SESSION_KEY}"),
+        ];
+        if bundle.files.contains_key(PROVIDERS) {
+            lines.push(format!(
+                "Environment={}={PROVIDERS}",
+                names::IDENTITY_PROVIDERS_FILE
+            ));
+        }
+        lines
+    }
+
+    /// Returns the variables with which the runner and the gateway find the project.
+    fn project_variables(&self) -> Result<Vec<String>, Failure> {
+        let Some(directory) = self.definition.project.as_deref() else {
+            return Ok(Vec::new());
+        };
+        let file = directory.join(PROJECT_FILE);
+        let workspace = self.definition.first_workspace()?;
+        Ok(vec![
+            format!("{PROJECT_VARIABLE}={}", file.display()),
+            format!("{WORKSPACE_VARIABLE}={workspace}"),
+        ])
+    }
+
+    fn add_runner(&self, bundle: &mut Bundle) -> Result<(), Failure> {
+        let mut lines = self.project_variables()?;
+        if lines.is_empty() {
+            return Ok(());
+        }
+        lines.extend([
+            format!("{}={}", names::NATS_URL, self.definition.nats_url()),
+            format!("{}={RUNNER_CA}", names::NATS_CA_FILE),
+        ]);
+        bundle.add(RUNNER_SETTINGS, Readers::Everyone, generated(&lines));
+        for (name, path, readers) in [
+            (directory::CA_CERTIFICATE, RUNNER_CA, Readers::Everyone),
+            (directory::CREDENTIALS_KEY, CREDENTIALS_KEY, Readers::Root),
         ] {
-            let mut lines = vec![
-                "[Service]".to_owned(),
-                format!(
-                    "Environment={}={}",
-                    names::LISTEN,
-                    definition.listen_address(port)
-                ),
-                format!("Environment={}=on", names::NATS_API),
-                format!("Environment={}={CERTIFICATE}", names::TLS_CERT_FILE),
-                format!("Environment={}={KEY}", names::TLS_KEY_FILE),
-                format!("Environment={}=%d/sessions", names::SESSION_KEY_FILE),
-                format!("LoadCredential=sessions:{SESSION_KEY}"),
-            ];
-            if bundle.files.contains_key(PROVIDERS) {
-                lines.push(format!(
-                    "Environment={}={PROVIDERS}",
-                    names::IDENTITY_PROVIDERS_FILE
-                ));
-            }
-            if service == Service::Projector
-                && let Some(Location::Directory(path)) = &definition.storage
-            {
-                let optional = format!("-{}", path.display()).replace('%', "%%");
-                lines.push(format!("ReadWritePaths={}", json!(optional)));
-            }
-            let path =
-                format!("/etc/systemd/system/control-plane-{service}.service.d/cluster.conf");
-            bundle.add(&path, Readers::Everyone, generated(&lines));
+            bundle.add(path, readers, self.directory.read(name)?);
         }
         Ok(())
     }
 
-    fn add_ingress(
-        &self,
-        bundle: &mut Bundle,
-        sign_in: &AuthorizationServers,
-    ) -> Result<(), Failure> {
+    fn add_gateway(&self, bundle: &mut Bundle) -> Result<(), Failure> {
+        let mut lines = self.listener(bundle, GATEWAY_PORT);
+        let variables = self.project_variables()?.into_iter();
+        lines.extend(variables.map(|it| format!("Environment={it}")));
+        add_drop_in(bundle, GATEWAY, &lines);
+        if !bundle.files.contains_key(GATEWAY_SETTINGS) {
+            bundle.add(GATEWAY_SETTINGS, Readers::Everyone, generated(&[]));
+        }
+        Ok(())
+    }
+
+    fn add_ingress(&self, bundle: &mut Bundle) -> Result<(), Failure> {
         let Some(url) = self.definition.public_url()? else {
             return Ok(());
         };
         let mut nginx = NGINX
             .replace("control-plane.example.com", url.authority())
             .replace("proxy_pass http:", "proxy_pass https:");
-        // The MCP server listens only on loopback, without TLS.
-        nginx = nginx.replace("https://agents;", "http://agents;");
-        for (service, port) in [
-            (Service::Intake, INTAKE_PORT),
-            (Service::Projector, PROJECTOR_PORT),
-        ] {
+        let mut upstreams = vec![
+            ("intake:8080", INTAKE_PORT),
+            ("projector:8080", PROJECTOR_PORT),
+        ];
+        if bundle.files.contains_key(MCP_SETTINGS) {
+            // The MCP server listens only on loopback, without TLS.
+            nginx = nginx.replace("https://agents;", "http://agents;");
+        } else {
+            self.add_gateway(bundle)?;
+            upstreams.push(("127.0.0.1:8090", GATEWAY_PORT));
+        }
+        for (example, port) in upstreams {
             let servers: Vec<_> = self
                 .definition
                 .service_hosts()
                 .map(|host| format!("server {host}:{port} max_fails=0;"))
                 .collect();
             nginx = nginx.replace(
-                &format!("server {service}:8080 max_fails=0;"),
+                &format!("server {example} max_fails=0;"),
                 &servers.join("\n    "),
             );
         }
@@ -285,27 +341,13 @@ impl<'a> Contents<'a> {
             Readers::Everyone,
             generated(&[NGINX_TLS.to_owned(), nginx]),
         );
-
-        if !bundle.files.contains_key(MCP_SETTINGS) {
-            let mut options = vec![format!(
-                "MCP_OPTIONS=--url {}",
-                url.origin().ascii_serialization()
-            )];
-            options.extend(
-                sign_in
-                    .issuers
-                    .iter()
-                    .map(|it| format!("--identity-provider {it}")),
-            );
-            options.extend(sign_in.scopes.iter().map(|it| format!("--scope {it}")));
-            bundle.add(
-                MCP_SETTINGS,
-                Readers::Everyone,
-                generated(&[options.join(" ")]),
-            );
-        }
         Ok(())
     }
+}
+
+fn add_drop_in(bundle: &mut Bundle, service: &str, lines: &[String]) {
+    let path = format!("/etc/systemd/system/control-plane-{service}.service.d/cluster.conf");
+    bundle.add(&path, Readers::Everyone, generated(lines));
 }
 
 /// Returns the output of `broker-config` with hashed passwords, so that no host has the installer's.
@@ -344,19 +386,19 @@ fn broker_config(directory: &Directory, definition: &Definition) -> Result<Strin
     Ok(config.render())
 }
 
-/// Also rejects a providers file that would keep the services from starting.
-fn authorization_servers(bundle: &Bundle) -> Result<AuthorizationServers, Failure> {
+/// Rejects a providers file that would keep the services from starting.
+fn check_providers(bundle: &Bundle) -> Result<(), Failure> {
     let Some(file) = bundle.files.get(PROVIDERS) else {
-        return Ok(AuthorizationServers::default());
+        return Ok(());
     };
-    let document = Document::parse(file.content.as_bytes()).map_err(|findings| {
+    Document::parse(file.content.as_bytes()).map_err(|findings| {
         let findings: Vec<_> = format_findings(findings.iter()).collect();
         Failure::Usage(format!(
             "invalid `{ETC}/identity-providers.json`: {}",
             findings.join("; ")
         ))
     })?;
-    Ok(AuthorizationServers::among(document.providers.iter()))
+    Ok(())
 }
 
 fn generated(lines: &[String]) -> String {

@@ -25,6 +25,7 @@ pub const CONTEXT: &str = "context.json";
 pub(super) const CA_CERTIFICATE: &str = "tls/ca.crt";
 pub(super) const CHECKPOINT_KEY: &str = "checkpoints.pem";
 pub(super) const SESSION_KEY: &str = "sessions.key";
+pub(super) const CREDENTIALS_KEY: &str = "credentials.key";
 pub(super) const STORAGE_KEY: &str = "storage.key";
 pub(super) const STORAGE_CREDENTIALS: &str = "storage.credentials";
 
@@ -34,6 +35,7 @@ pub(super) const PRINCIPALS: &str = "etc/principals.json";
 
 pub(super) const INTAKE_PORT: u16 = 8081;
 pub(super) const PROJECTOR_PORT: u16 = 8085;
+pub(super) const GATEWAY_PORT: u16 = 8087;
 
 /// The content of `cluster.json`, which the operator may edit.
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -47,6 +49,9 @@ pub struct Definition {
     pub serves: Option<Vec<String>>,
     pub streams: u8,
     pub encrypt_store: bool,
+    /// The directory with the first workspace's project on each host that runs the services.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub project: Option<PathBuf>,
 }
 
 impl Definition {
@@ -131,21 +136,34 @@ impl Definition {
                     path.display()
                 )));
             }
-            // The units' sandbox hides these.
-            if ["/home", "/root", "/tmp", "/var/tmp"]
-                .iter()
-                .any(|it| path.starts_with(it))
-            {
+            require_visible(path)?;
+        }
+        if let Some(path) = &self.project {
+            let is_plain = |it: char| it.is_ascii_alphanumeric() || "/._-".contains(it);
+            if !path.is_absolute() || !path.to_string_lossy().chars().all(is_plain) {
                 return Err(Failure::Usage(format!(
-                    "the services cannot access `{}`: use a directory under `/mnt` or `/srv`",
+                    "invalid project directory `{}`: specify its absolute path on the hosts, with only letters, digits and `/._-`",
                     path.display()
                 )));
             }
+            require_visible(path)?;
         }
         self.stream_count()?;
         self.first_workspace()?;
         self.public_url().map(drop)
     }
+}
+
+fn require_visible(path: &Path) -> Result<(), Failure> {
+    // The units' sandbox hides these.
+    let hidden = ["/home", "/root", "/tmp", "/var/tmp"];
+    if hidden.iter().any(|it| path.starts_with(it)) {
+        return Err(Failure::Usage(format!(
+            "the services cannot access `{}`: use a directory under `/mnt` or `/srv`",
+            path.display()
+        )));
+    }
+    Ok(())
 }
 
 fn is_host(name: &str) -> bool {

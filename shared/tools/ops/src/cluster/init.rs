@@ -23,9 +23,9 @@ use serde::Serialize;
 use super::{
     contents::Contents,
     directory::{
-        CA_CERTIFICATE, CHECKPOINT_KEY, CONTEXT, DEFINITION, Definition, Directory, INTAKE_PORT,
-        PRINCIPALS, PROJECTOR_PORT, SESSION_KEY, STORAGE_CREDENTIALS, STORAGE_KEY, read_json,
-        read_text,
+        CA_CERTIFICATE, CHECKPOINT_KEY, CONTEXT, CREDENTIALS_KEY, DEFINITION, Definition,
+        Directory, INTAKE_PORT, PRINCIPALS, PROJECTOR_PORT, SESSION_KEY, STORAGE_CREDENTIALS,
+        STORAGE_KEY, read_json, read_text,
     },
 };
 use crate::{
@@ -48,6 +48,9 @@ pub struct Args {
     /// Add a workspace's workers [default: demo]
     #[arg(long = "workspace", value_name = "WORKSPACE")]
     workspaces: Vec<WorkspaceId>,
+    /// Run the tools and channels of the project in this directory of the hosts
+    #[arg(long, value_name = "DIR")]
+    project: Option<PathBuf>,
     #[command(flatten)]
     storage: StorageArgs,
     /// Run without continuous backup
@@ -79,7 +82,7 @@ pub fn run(args: &Args) -> Result<Report, Failure> {
             }
         }
     }
-    for name in [SESSION_KEY, STORAGE_KEY] {
+    for name in [SESSION_KEY, CREDENTIALS_KEY, STORAGE_KEY] {
         if !directory.path(name).exists() {
             directory.write(name, &random_secret())?;
         }
@@ -123,6 +126,7 @@ fn define(args: &Args) -> Result<Definition, Failure> {
             serves: None,
             streams: 1,
             encrypt_store: false,
+            project: None,
         }
     };
     if !args.hosts.is_empty() && args.hosts != definition.hosts {
@@ -138,6 +142,7 @@ fn define(args: &Args) -> Result<Definition, Failure> {
         ));
     }
     definition.url = args.url.clone().or(definition.url);
+    definition.project = args.project.clone().or(definition.project);
     definition.storage = args.storage.storage.clone().or(definition.storage);
     for workspace in &args.workspaces {
         if !definition.workspaces.contains(workspace) {

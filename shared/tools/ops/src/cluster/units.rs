@@ -28,7 +28,11 @@ use super::{
     },
     join::{State, create_parents},
 };
-use crate::{broker::BrokerSettings, storage, users::Passwords};
+use crate::{
+    broker::BrokerSettings,
+    storage,
+    users::{GATEWAY, Passwords},
+};
 
 const BROKER: &str = "nats-server";
 const TARGET: &str = "control-plane.target";
@@ -79,10 +83,10 @@ pub(super) async fn start(bundle: &Bundle, has_new_settings: bool) -> Result<Sta
     }
     if bundle.files.contains_key(INGRESS) {
         execute("nginx", &["-t"]).await?;
-        systemctl(&["reload-or-restart", "nginx"]).await?;
     }
     let was_active = is_active(TARGET).await;
     if !has_log(services).await? {
+        reload_ingress(bundle).await?;
         if has_backup(services).await? {
             if was_active {
                 return Err(Failure::Unsuccessful(format!(
@@ -97,16 +101,38 @@ pub(super) async fn start(bundle: &Bundle, has_new_settings: bool) -> Result<Sta
         return Ok(State::AwaitingInstall);
     }
     systemctl(&["enable", "--now", TARGET]).await?;
-    for name in Service::ALL.map(Service::as_str).into_iter().chain(["mcp"]) {
-        let unit = format!("control-plane-{name}");
-        if systemctl(&["is-enabled", &unit]).await.is_ok() {
-            if was_active && has_new_settings {
-                systemctl(&["stop", &unit]).await?;
-            }
-            start_service(&unit).await?;
-        }
+    let restarts = was_active && has_new_settings;
+    for name in Service::ALL
+        .map(Service::as_str)
+        .into_iter()
+        .chain([GATEWAY])
+    {
+        start_enabled(&format!("control-plane-{name}"), restarts).await?;
+    }
+    // The gateway may replace the MCP server. It must run before the ingress uses it, and that server until then.
+    reload_ingress(bundle).await?;
+    for unit in ["control-plane-mcp", "controlplane-runner"] {
+        start_enabled(unit, restarts).await?;
     }
     Ok(State::Running)
+}
+
+async fn reload_ingress(bundle: &Bundle) -> anyhow::Result<()> {
+    if bundle.files.contains_key(INGRESS) {
+        systemctl(&["reload-or-restart", "nginx"]).await?;
+    }
+    Ok(())
+}
+
+/// A unit that lacks its settings file stays stopped.
+async fn start_enabled(unit: &str, restarts: bool) -> anyhow::Result<()> {
+    if systemctl(&["is-enabled", unit]).await.is_err() {
+        return Ok(());
+    }
+    if restarts {
+        systemctl(&["stop", unit]).await?;
+    }
+    start_service(unit).await
 }
 
 /// Lets the projector write a storage directory that is new, or that root has copied.

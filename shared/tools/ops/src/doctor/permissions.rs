@@ -5,6 +5,7 @@ use client::failure::Failure;
 use contracts::{
     ids::WorkspaceId,
     runner::{APPLIED_ROOT, CHECK_IN_ROOT},
+    shared_state::{CHANGE_ROOT, ENTRY_ROOT},
     subject::SKILL_ROOT,
 };
 use journal::{
@@ -64,8 +65,10 @@ pub async fn check(setup: &Setup, broker: &Broker) -> Result<Vec<Finding>, Failu
     let mut users = Vec::new();
     for (name, mut needs) in user_permissions(&inputs) {
         if name == WORKER {
-            needs.publish.retain(|it| !it.starts_with(CHECK_IN_ROOT));
-            needs.subscribe.retain(|it| !it.starts_with(APPLIED_ROOT));
+            let roots = [CHECK_IN_ROOT, APPLIED_ROOT, ENTRY_ROOT, CHANGE_ROOT];
+            let is_common = |subject: &String| !roots.iter().any(|it| subject.starts_with(it));
+            needs.publish.retain(is_common);
+            needs.subscribe.retain(is_common);
         }
         let Some(options) = setup.broker.options(&name)? else {
             continue;
@@ -102,7 +105,7 @@ pub async fn check(setup: &Setup, broker: &Broker) -> Result<Vec<Finding>, Failu
     Ok(findings)
 }
 
-/// Checks that the user `worker` may serve skills and check in, in any workspace.
+/// Checks that the user `worker` may serve skills, check in and share credentials, in any workspace.
 fn check_worker(user: &User) -> Option<Finding> {
     let ReportedPermissions::Granted(granted) = &user.reported else {
         return None;
@@ -117,6 +120,8 @@ fn check_worker(user: &User) -> Option<Finding> {
         "may not receive the calls of any skill"
     } else if !reaches(&granted.publish, CHECK_IN_ROOT) {
         "may not ask which tools are applied, so a runner starts none"
+    } else if !reaches(&granted.publish, ENTRY_ROOT) {
+        "may not share personal credentials, so each runner has its own"
     } else {
         return None;
     };

@@ -5,6 +5,7 @@ use std::{collections::BTreeSet, time::Duration};
 use contracts::{
     ids::WorkspaceId,
     position::StreamId,
+    shared_state,
     subject::{AggregateKind, REPUBLISHED_ROOT, ROOT},
 };
 use serde_json::{Map, Value, json};
@@ -64,6 +65,11 @@ pub(super) fn all_streams(count: StreamCount) -> Vec<StreamDefinition> {
             legacy_budget_stream(count),
         ])
         .collect()
+}
+
+/// Returns the streams without which the services still start.
+pub(super) fn optional_streams(count: StreamCount) -> [StreamDefinition; 2] {
+    [access_stream(count), shared_stream(count)]
 }
 
 impl StreamDefinition {
@@ -401,11 +407,11 @@ fn rejected_stream(count: StreamCount) -> StreamDefinition {
 /// in one read.
 const ACCESS_RECORD_BYTES_MAX: u32 = 4_000;
 
-/// Defines the access log's stream. It is not in [`all_streams`], because services must start without it.
+/// Defines the access log's stream.
 ///
 /// It has no overall size limit, which would let one workspace displace the records of another. Services trim each
 /// workspace and subject instead, and record how much they deleted. The per-subject limit here is a backstop.
-pub(super) fn access_stream(count: StreamCount) -> StreamDefinition {
+fn access_stream(count: StreamCount) -> StreamDefinition {
     let subjects = [format!("{ACCESS_ROOT}.>")];
     let mut stream = StreamDefinition::named(ACCESS.to_owned(), count, &subjects);
     stream.set("discard", json!("old"));
@@ -414,5 +420,19 @@ pub(super) fn access_stream(count: StreamCount) -> StreamDefinition {
     stream.set("max_age", nanoseconds(retention));
     stream.set("max_msg_size", json!(ACCESS_RECORD_BYTES_MAX));
     stream.set("deny_delete", json!(true));
+    stream
+}
+
+/// A limit on bytes would make the broker reserve that space.
+const SHARED_ENTRIES_MAX: u32 = 1_000_000;
+
+/// Defines the stream of the state that replicas share. Each subject keeps its latest value.
+fn shared_stream(count: StreamCount) -> StreamDefinition {
+    let subjects = [format!("{}.>", shared_state::ENTRY_ROOT)];
+    let mut stream = StreamDefinition::named(shared_state::STREAM.to_owned(), count, &subjects);
+    stream.set("max_msgs", json!(SHARED_ENTRIES_MAX));
+    stream.set("max_msg_size", json!(shared_state::ENTRY_BYTES_MAX));
+    stream.set("allow_msg_ttl", json!(true));
+    stream.set("allow_direct", json!(false));
     stream
 }

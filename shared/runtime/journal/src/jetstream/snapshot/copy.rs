@@ -1,5 +1,6 @@
 //! Copies streams between two brokers that no service is connected to. Nothing is written to an intermediate file.
 
+use contracts::shared_state;
 use tokio::{io::duplex, sync::oneshot};
 
 use super::{SnapshotClient, SnapshotError, UNACKNOWLEDGED_BYTES_MAX};
@@ -10,7 +11,10 @@ impl SnapshotClient {
     /// while its stream is copied, because it could be incomplete.
     pub async fn copy_to(&self, target: &Self) -> Result<(), SnapshotError> {
         self.version()?;
-        for stream in self.streams().await? {
+        let mut streams = self.streams().await?;
+        let all = self.stream_names().await?;
+        streams.extend(all.into_iter().filter(|it| it == shared_state::STREAM));
+        for stream in streams {
             self.copy_stream(&stream, target).await?;
         }
         Ok(())

@@ -1,5 +1,7 @@
 //! MCP clients that know only the endpoint's URL.
 
+mod replicas;
+
 use std::collections::BTreeMap;
 
 use contracts::canonical::Digest;

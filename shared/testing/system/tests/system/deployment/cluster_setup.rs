@@ -47,6 +47,8 @@ fn invalid_clusters_are_rejected_before_anything_is_written() {
         ("n1 n2 n3 --storage /srv/backup", "is a directory"),
         ("n1 --storage /home/backup", "cannot access"),
         ("n1 --no-storage --url http://example.com", "invalid URL"),
+        ("n1 --no-storage --project .", "absolute path"),
+        ("n1 --no-storage --project /root/shop", "cannot access"),
     ] {
         type_at(folder.path(), &format!("cluster init {options}"))
             .exits(2)
@@ -76,6 +78,7 @@ fn a_host_gets_only_its_own_secrets_and_keeps_its_keys() {
     for secret in [
         "passwords/installer.password",
         "passwords/worker.password",
+        "credentials.key",
         "tls/ca.key",
         "tls/n2.broker.key",
     ] {
@@ -113,7 +116,8 @@ fn a_host_gets_only_its_own_secrets_and_keeps_its_keys() {
         "server n2:8085",
         "server_name example.com;",
         "https://projector",
-        "http://agents",
+        "server n2:8087",
+        "https://agents",
     ] {
         assert_contains(&nginx, part);
     }
@@ -159,6 +163,33 @@ fn a_host_gets_only_its_own_secrets_and_keeps_its_keys() {
     type_at(at, "cluster init")
         .exits(2)
         .stderr_has("restore it from your copy");
+}
+
+#[test]
+fn the_hosts_of_the_services_run_the_project() {
+    let folder = directory();
+    let at = folder.path();
+    let etc = host(at).join("etc");
+    let read = |name: &str| fs::read_to_string(etc.join(name)).unwrap();
+    let options = "n1 n2 n3 --no-storage --url https://example.com --project /srv/shop";
+    type_at(at, &format!("cluster init {options}")).exits(0);
+    type_at(at, "cluster join cluster/n1.bundle --root host").exits(0);
+    let gateway = "systemd/system/control-plane-gateway.service.d/cluster.conf";
+    for file in [gateway, "control-plane/project.env"] {
+        assert_contains(&read(file), "PROJECT=/srv/shop/controlplane.yaml\n");
+    }
+    for secret in ["keys/credentials.key", "passwords/worker.password"] {
+        let file = etc.join("control-plane").join(secret);
+        assert_eq!(file.metadata().unwrap().mode() & 0o777, 0o600);
+        let bundle = fs::read_to_string(at.join("cluster/n3.bundle")).unwrap();
+        assert!(!bundle.contains(&fs::read_to_string(file).unwrap()));
+    }
+
+    fs::write(at.join("cluster/etc/mcp.env"), "MCP_OPTIONS=--wait 5").unwrap();
+    type_at(at, "cluster init").exits(0);
+    type_at(at, "cluster join cluster/n1.bundle --root host").exits(0);
+    assert_contains(&read("nginx/conf.d/control-plane.conf"), "http://agents");
+    assert!(!etc.join("control-plane/gateway.env").exists());
 }
 
 #[tokio::test]

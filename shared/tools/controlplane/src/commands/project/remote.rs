@@ -283,7 +283,7 @@ async fn apply_all(
         if !project.file.channels.is_empty() {
             lines.push(screen.labeled(
                 "channels",
-                "on one host, run `controlplane bridge project --channels ADDRESS`",
+                "they run in each `controlplane service gateway` that has a copy of the project",
             ));
         }
         lines.join("\n")

@@ -2,22 +2,26 @@
 
 use std::path::PathBuf;
 
-use client::{context::NatsTls, failure::Failure};
+use client::{
+    context::{PROJECT_VARIABLE, WORKSPACE_VARIABLE},
+    failure::Failure,
+};
 use contracts::ids::WorkspaceId;
 use edge::config::names;
 use local::{
     runner::{self, STARTED, Scope, Settings},
-    worker_login::{WORKSPACE, WorkerLogin},
+    worker_login::WorkerLogin,
 };
 use ops::users::WORKER;
 use terminal::{session::GlobalArgs, stop::Stop};
 
+use super::broker::BrokerArgs;
 use crate::workers;
 
 #[derive(Debug, clap::Args)]
 pub struct Args {
     /// This host's copy of the project file
-    #[arg(long, value_name = "FILE", default_value = project::FILE_NAME, env = "CONTROL_PLANE_PROJECT", hide_env_values = true)]
+    #[arg(long, value_name = "FILE", default_value = project::FILE_NAME, env = PROJECT_VARIABLE, hide_env_values = true)]
     project: PathBuf,
     /// File in which to remember the applied servers, so that they start again while the copy has other edits
     #[arg(
@@ -33,20 +37,10 @@ pub struct Args {
     /// Broker user that is allowed to serve skills
     #[arg(long, value_name = "NAME", default_value = WORKER, env = names::NATS_USER, hide_env_values = true)]
     nats_user: String,
-    /// File that contains the user's password or NATS JWT credentials (`.creds`)
-    #[arg(long, value_name = "FILE", env = names::NATS_PASSWORD_FILE, hide_env_values = true)]
-    nats_password_file: Option<PathBuf>,
-    /// CA certificates used to verify the broker; defaults to the system's trusted CAs
-    #[arg(long, value_name = "FILE", env = names::NATS_CA_FILE, hide_env_values = true)]
-    nats_ca: Option<PathBuf>,
-    /// Client certificate, if the broker requires one
-    #[arg(long, value_name = "FILE", requires = "nats_key", env = names::NATS_CERT_FILE, hide_env_values = true)]
-    nats_cert: Option<PathBuf>,
-    /// Private key of the client certificate
-    #[arg(long, value_name = "FILE", requires = "nats_cert", env = names::NATS_KEY_FILE, hide_env_values = true)]
-    nats_key: Option<PathBuf>,
+    #[command(flatten)]
+    broker: BrokerArgs,
     /// Workspace whose tools to run [default: from the context]
-    #[arg(long, env = WORKSPACE, hide_env_values = true)]
+    #[arg(long, env = WORKSPACE_VARIABLE, hide_env_values = true)]
     workspace: Option<WorkspaceId>,
     #[arg(long, hide = true)]
     withhold_aws: bool,
@@ -61,12 +55,14 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
         withholds_aws: args.withhold_aws,
     };
     let stop = Stop::on_signals()?;
-    workers::prepare();
+    workers::start_logging();
     let workspace = settings.login.workspace.as_str();
     tracing::info!(project = %settings.file.display(), workspace, "{STARTED}");
     let connecting = Box::pin(runner::connect(&settings.login));
     if let Some(worker) = stop.graceful_token().run_until_cancelled(connecting).await {
-        Box::pin(runner::run(settings, worker?, global.screen(), &stop)).await;
+        let worker = worker?;
+        workers::rotate_credentials(&worker, &settings.login.workspace);
+        Box::pin(runner::run(settings, worker, global.screen(), &stop)).await;
     }
     Ok(())
 }
@@ -84,16 +80,6 @@ impl Args {
                 "specify the workspace with `--workspace`".to_owned(),
             ));
         };
-        Ok(WorkerLogin {
-            url,
-            user: self.nats_user.clone(),
-            password_file: self.nats_password_file.clone(),
-            tls: NatsTls {
-                ca_file: self.nats_ca.clone(),
-                cert_file: self.nats_cert.clone(),
-                key_file: self.nats_key.clone(),
-            },
-            workspace,
-        })
+        Ok(self.broker.login(url, self.nats_user.clone(), workspace))
     }
 }

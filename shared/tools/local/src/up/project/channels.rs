@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, mem, path::PathBuf};
 
 use anyhow::Context as _;
 use channels::{
-    Channel, Endpoint, Running,
+    Channel, Cursors, Endpoint, Running,
     settings::{self, Settings},
 };
 use client::{
@@ -148,7 +148,7 @@ impl<'a> LocalChannels<'a> {
             channels,
             (&self.endpoint, &context.url),
             worker,
-            &positions,
+            &Cursors::Directory(positions),
             self.screen,
         )
         .await;

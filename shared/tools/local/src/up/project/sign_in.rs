@@ -56,6 +56,7 @@ impl Target {
         };
         let account = shared
             .account()
+            .await
             .map(|it| format!(" as {it}"))
             .unwrap_or_default();
         let purpose = if self.remote.personal.is_off() {

@@ -1,0 +1,59 @@
+//! The key that the gateway shares with intake and the projector.
+
+use std::{fs, path::Path};
+
+use auth::{
+    principals::{channels::ChannelPass, clients::Delegation},
+    seal::{Purpose, Seal},
+    secret::Secret,
+};
+use client::failure::Failure;
+use host::clock::{Ambient as _, System};
+use serde::{Serialize, de::DeserializeOwned};
+use serde_json::Value;
+use shared_state::{Cipher, StoreError};
+
+pub struct SessionKey(Seal);
+
+impl SessionKey {
+    pub fn read(file: &Path) -> Result<Self, Failure> {
+        let unusable = |cause: &dyn std::error::Error| {
+            Failure::Usage(format!(
+                "cannot use the session key `{}`: {cause}",
+                file.display()
+            ))
+        };
+        let text = fs::read_to_string(file).map_err(|it| unusable(&it))?;
+        let seal = Seal::parse(&Secret::new(&text));
+        seal.map(Self).map_err(|it| unusable(&it))
+    }
+
+    pub fn channel_token(&self, pass: &ChannelPass) -> String {
+        let token = pass.token(&self.0, System.random_bytes());
+        token.unwrap_or_else(|| unreachable!("a pass is serializable"))
+    }
+
+    pub(crate) fn delegation_token(&self, delegation: &Delegation) -> String {
+        let token = delegation.token(&self.0, System.random_bytes());
+        token.unwrap_or_else(|| unreachable!("a delegation is serializable"))
+    }
+
+    pub(crate) fn encrypt(&self, purpose: Purpose, value: &impl Serialize) -> String {
+        let sealed = self.0.seal(purpose, value, System.random_bytes());
+        sealed.unwrap_or_else(|| unreachable!("the gateway's values are serializable"))
+    }
+
+    pub(crate) fn decrypt<T: DeserializeOwned>(&self, purpose: Purpose, text: &str) -> Option<T> {
+        self.0.open(purpose, text)
+    }
+}
+
+impl Cipher for SessionKey {
+    fn seal(&self, value: &Value) -> Result<String, StoreError> {
+        Ok(self.encrypt(Purpose::GatewayState, value))
+    }
+
+    fn open(&self, text: &str) -> Result<Option<Value>, StoreError> {
+        Ok(self.decrypt(Purpose::GatewayState, text))
+    }
+}

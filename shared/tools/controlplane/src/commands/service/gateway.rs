@@ -1,0 +1,108 @@
+//! `service gateway`: serves MCP clients and channels behind an ingress.
+
+use std::{collections::BTreeMap, net::SocketAddr, path::PathBuf};
+
+use client::{
+    context::{Context, NatsTls, PROJECT_VARIABLE, WORKSPACE_VARIABLE},
+    failure::Failure,
+};
+use contracts::ids::WorkspaceId;
+use edge::config::names;
+use local::{
+    gateway_service::{self, Settings},
+    listener::{TlsArgs, parse_listen_address},
+};
+use ops::users::GATEWAY;
+use terminal::{session::GlobalArgs, stop::Stop};
+
+use super::broker::BrokerArgs;
+use crate::workers;
+
+#[derive(Debug, clap::Args)]
+pub struct Args {
+    /// URL at which clients reach the control plane
+    #[arg(long, value_name = "URL", env = names::CONSOLE_URL, hide_env_values = true)]
+    url: String,
+    /// URL at which the gateway reaches the API [default: `--url`]
+    #[arg(
+        long,
+        value_name = "URL",
+        env = "CONTROL_PLANE_API_URL",
+        hide_env_values = true
+    )]
+    api_url: Option<String>,
+    /// CA certificates used to verify the API; defaults to the system's trusted CAs
+    #[arg(
+        long,
+        value_name = "FILE",
+        env = "CONTROL_PLANE_API_CA_FILE",
+        hide_env_values = true
+    )]
+    api_ca: Option<PathBuf>,
+    /// File with the session key of intake and the projector
+    #[arg(long, value_name = "FILE", env = names::SESSION_KEY_FILE, hide_env_values = true)]
+    session_key_file: PathBuf,
+    /// This host's copy of the project file, whose channels to run
+    #[arg(long, value_name = "FILE", requires = "workspace", env = PROJECT_VARIABLE, hide_env_values = true)]
+    project: Option<PathBuf>,
+    /// Workspace of that project
+    #[arg(long, env = WORKSPACE_VARIABLE, hide_env_values = true)]
+    workspace: Option<WorkspaceId>,
+    /// Address or port to listen on
+    #[arg(
+        long,
+        value_name = "ADDRESS",
+        default_value = "127.0.0.1:8090",
+        value_parser = parse_listen_address,
+        env = names::LISTEN,
+        hide_env_values = true
+    )]
+    listen: SocketAddr,
+    #[command(flatten)]
+    encryption: TlsArgs,
+    /// Write the listen address to this file once the gateway is running
+    #[arg(long, value_name = "FILE", env = names::ADDRESS_FILE, hide_env_values = true)]
+    address_file: Option<PathBuf>,
+    /// Broker URL
+    #[arg(long, value_name = "URL", env = names::NATS_URL, hide_env_values = true)]
+    nats_url: String,
+    /// Broker user
+    #[arg(long, value_name = "NAME", default_value = GATEWAY, env = names::NATS_USER, hide_env_values = true)]
+    nats_user: String,
+    #[command(flatten)]
+    broker: BrokerArgs,
+}
+
+pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
+    let url = args.url.trim_end_matches('/').to_owned();
+    let workspace = args.workspace.unwrap_or_else(WorkspaceId::global);
+    let context = Context {
+        url: args.api_url.unwrap_or_else(|| url.clone()),
+        queries_url: None,
+        nats_url: String::new(),
+        ca_file: args.api_ca,
+        cert_file: None,
+        key_file: None,
+        nats_tls: NatsTls::default(),
+        workspace: workspace.clone(),
+        streams: 1,
+        identities: BTreeMap::new(),
+        reader: None,
+        worker: None,
+        checkpoint_key: None,
+        keys: None,
+    };
+    let settings = Settings {
+        listen: args.listen,
+        tls: args.encryption.load(Some(args.listen))?,
+        address_file: args.address_file,
+        url,
+        context,
+        login: args.broker.login(args.nats_url, args.nats_user, workspace),
+        session_key: args.session_key_file,
+        project: args.project,
+    };
+    let stop = Stop::on_signals()?.graceful_token();
+    workers::start_logging();
+    Box::pin(gateway_service::run(settings, global.screen(), stop)).await
+}
