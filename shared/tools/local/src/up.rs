@@ -266,7 +266,6 @@ async fn start_services(
         ..
     } = broker;
     let streams = settings.stream_count()?;
-    let tls = nats_tls.options()?;
     if let Some(staging) = staging {
         staging.keep_in_memory(children);
     }
@@ -297,9 +296,8 @@ async fn start_services(
     .await?;
     note_ready(screen, settings.notices.is_some());
 
-    let upstreams = addresses.upstreams;
     let connections = Endpoint::new(
-        &upstreams,
+        &addresses.upstreams,
         &settings.workspace,
         directory.connections(),
         args.allow_private_tools,
@@ -310,7 +308,7 @@ async fn start_services(
         tls: encryption,
         address: public_address(&url, args)?,
         routes: channel_route::to(&channels).merge(connections.clone().routes()),
-        upstreams,
+        upstreams: addresses.upstreams,
     };
 
     let context = Context {
@@ -331,8 +329,8 @@ async fn start_services(
     };
     let codes = Box::pin(front.start(directory, &context, passwords.as_ref(), children)).await?;
     let bridges = bridges::start(&settings.bridges, directory, &context, children).await?;
-    let reader = options(&context.nats_url, OPERATOR, streams, passwords.as_ref())?.tls(tls);
-    let catalogue = ops::log::catalogue(&reader).await?;
+    let reader = options(&context.nats_url, OPERATOR, streams, passwords.as_ref())?;
+    let catalogue = ops::log::catalogue(&reader.tls(context.nats_tls.options()?)).await?;
     bootstrap::policy(directory, &context, &catalogue, &args.trust, screen).await?;
     note_restore_holds(screen, &catalogue);
     let approver = context.identities.get(Role::Approver.as_str());

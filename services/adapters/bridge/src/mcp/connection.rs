@@ -250,7 +250,7 @@ impl Handshake<'_> {
                     OpenError::of_rejection(&error, self.endpoint)
                         .unwrap_or_else(|| OpenError::Handshake(self.endpoint.redact(&both)))
                 })?;
-            return self.serve(transport, ClientLifecycleMode::Initialize).await;
+            return Box::pin(self.serve(transport, ClientLifecycleMode::Initialize)).await;
         }
         opened
     }

@@ -70,3 +70,11 @@ fn only_exact_origins_can_be_configured() {
     }
     assert!(Origins::default().layer().is_none());
 }
+
+#[test]
+fn the_mcp_endpoint_allows_only_the_port_of_its_own_origin() {
+    let address = edge::http::mcp::address::Address::new("https://example.com", None).unwrap();
+    assert_eq!(address.origins(), ["https://example.com:443"; 2]);
+    assert!(address.allows_origin(&"https://example.com".parse().unwrap()));
+    assert!(!address.allows_origin(&"https://example.com:8443".parse().unwrap()));
+}

@@ -62,9 +62,9 @@ impl Address {
         self.requested(headers)
     }
 
+    /// Returns the allowed origins, each with its port, or with `*` for any port.
     pub fn origins(&self) -> Vec<String> {
-        let mut origins: Vec<_> = self.other_origins.names().map(str::to_owned).collect();
-        origins.extend([&self.direct, &self.public].map(|it| it.origin().ascii_serialization()));
+        let mut origins: Vec<_> = self.exact_origins().map(with_port).collect();
         if is_local(&self.direct) {
             origins.extend(LOOPBACK_ORIGINS.map(str::to_owned));
         }
@@ -75,7 +75,12 @@ impl Address {
         let origin = origin.to_str().unwrap_or_default();
         let are_both_local =
             is_local(&self.direct) && Url::parse(origin).is_ok_and(|it| is_local(&it));
-        are_both_local || self.origins().iter().any(|it| it == origin)
+        are_both_local || self.exact_origins().any(|it| it == origin)
+    }
+
+    fn exact_origins(&self) -> impl Iterator<Item = String> {
+        let own = [&self.direct, &self.public].map(|it| it.origin().ascii_serialization());
+        self.other_origins.names().map(str::to_owned).chain(own)
     }
 
     /// Returns the URL in the request's `Host`, unless the public URL is more reliable, because a proxy may have
@@ -99,6 +104,15 @@ fn parse(text: &str) -> Result<Url, InvalidAddress> {
                 "invalid URL `{text}`: it must start with `https://` or `http://`"
             ))
         })
+}
+
+/// The MCP library accepts every port of an origin that has none.
+fn with_port(origin: String) -> String {
+    let url = Url::parse(&origin).ok().filter(|it| it.port().is_none());
+    match url.and_then(|it| it.port_or_known_default()) {
+        Some(port) => format!("{origin}:{port}"),
+        None => origin,
+    }
 }
 
 fn is_local(url: &Url) -> bool {

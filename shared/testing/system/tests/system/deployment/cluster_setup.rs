@@ -57,6 +57,19 @@ fn invalid_clusters_are_rejected_before_anything_is_written() {
     assert!(!folder.path().join("cluster").exists());
 }
 
+fn assert_routes(nginx: &str) {
+    for part in [
+        "server n2:8081",
+        "server n2:8085",
+        "server_name example.com;",
+        "https://projector",
+        "server n2:8087",
+        "https://agents",
+    ] {
+        assert_contains(nginx, part);
+    }
+}
+
 #[test]
 fn a_host_gets_only_its_own_secrets_and_keeps_its_keys() {
     let folder = directory();
@@ -110,17 +123,7 @@ fn a_host_gets_only_its_own_secrets_and_keeps_its_keys() {
             "{file}"
         );
     }
-    let nginx = read("host/etc/nginx/conf.d/control-plane.conf");
-    for part in [
-        "server n2:8081",
-        "server n2:8085",
-        "server_name example.com;",
-        "https://projector",
-        "server n2:8087",
-        "https://agents",
-    ] {
-        assert_contains(&nginx, part);
-    }
+    assert_routes(&read("host/etc/nginx/conf.d/control-plane.conf"));
 
     let kept = || {
         (
