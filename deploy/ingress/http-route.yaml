@@ -330,5 +330,5 @@ spec:
       timeouts:
         request: 60s
       backendRefs:
-        - name: mcp
+        - name: gateway
           port: 8080

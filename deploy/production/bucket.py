@@ -20,14 +20,16 @@ def start(directory: Path, address: str, certificate: Path, key: Path) -> Seawee
     tls.load_cert_chain(certificate, key)
     listener = socket.create_server((address, 443))
     server = Seaweed(program, directory)
-    threading.Thread(target=lambda: asyncio.run(relay(listener, tls, server.port)), daemon=True).start()
+    target = ("127.0.0.1", server.port)
+    threading.Thread(target=lambda: asyncio.run(relay(listener, tls, target)), daemon=True).start()
     return server
 
 
-async def relay(listener: socket.socket, tls: ssl.SSLContext, port: int) -> None:
+async def relay(listener: socket.socket, tls: ssl.SSLContext | None, target: tuple[str, int]) -> None:
     async def connect(requests: asyncio.StreamReader, client: asyncio.StreamWriter) -> None:
-        responses, upstream = await asyncio.open_connection("127.0.0.1", port)
-        await asyncio.gather(copy(requests, upstream), copy(responses, client))
+        with contextlib.closing(client), contextlib.suppress(OSError):
+            responses, upstream = await asyncio.open_connection(*target)
+            await asyncio.gather(copy(requests, upstream), copy(responses, client))
 
     server = await asyncio.start_server(connect, sock=listener, ssl=tls)
     await server.serve_forever()

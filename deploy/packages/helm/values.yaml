@@ -6,6 +6,24 @@ replicas:
   executor: 2
   projector: 2
   notifier: 1
+  gateway: 2
+  runner: 2
+
+gateway:
+  # The public URL, such as `https://control-plane.example.com`. If it is set, the gateway serves MCP clients, their
+  # sign-in and the project's channels. See shared/docs/operations/gateway.md.
+  url: ""
+  # A secret whose entries become the gateway's environment variables, for the channels' secrets.
+  secret: ""
+
+project:
+  # An image based on `control-plane/runner`, with the project in /project. If it is set, runners run its tools.
+  image: ""
+  workspace: demo
+  # A secret whose entries become the runners' environment variables, for the tools' secrets.
+  secret: ""
+  # A secret with `credentials.key`, which encrypts personal accounts. By default, the chart generates one.
+  credentialsSecret: ""
 
 image:
   repository: control-plane/services
@@ -38,7 +56,7 @@ broker:
     requests: { cpu: 500m, memory: 1Gi }
     limits: { memory: 3Gi }
 
-# A secret of type kubernetes.io/tls for intake and the projector. If it is set, they serve only HTTPS.
+# A secret of type kubernetes.io/tls for intake, the projector and the gateway. If it is set, they serve only HTTPS.
 tls:
   secret: ""
   # Without a certificate, tokens can be read in transit. Set this to `allow` if another layer, such as a service mesh,
@@ -51,14 +69,14 @@ access:
   # Identity providers, in the format of schemas/configuration/identity-providers.json.
   identityProviders: {}
   # A secret with `sessions.key`, which seals browser sessions. Its other entries, such as a client secret for `signIn`,
-  # are mounted at /run/sessions.
+  # are mounted at /run/sessions. With `gateway.url`, the chart generates one by default.
   sessionsSecret: ""
 
 # Notification destinations. See shared/docs/guides/notifications.md.
 notices:
   # A secret with `destinations.json` and the files that it references. If it is not set, no notifier runs.
   secret: ""
-  # The public URL of the console, used for links in notifications.
+  # The public URL of the console, used for links in notifications. Defaults to `gateway.url`.
   consoleUrl: ""
   # A secret with `slack.json` and the signing secret, for votes from Slack. See shared/docs/guides/slack.md.
   slackSecret: ""
@@ -70,7 +88,7 @@ postgres:
   # The database's port, which the network policy opens for the projector.
   port: 5432
 
-# The MCP server, which lets agents call installed actions. See shared/docs/guides/agents.md.
+# An MCP server without its own sign-in or channels, for an installation that has no `gateway.url`.
 mcp:
   enabled: false
   replicas: 2
@@ -81,8 +99,8 @@ mcp:
   # The scopes that clients request from them: the provider's `mcp.scope` and `mcp.extraScopes`.
   scopes: []
 
-# A single address for commands and queries, through the Gateway API. If `tls.secret` is set, the gateway needs a
-# BackendTLSPolicy for intake and the projector.
+# A single address for commands and queries, through the Gateway API. If `tls.secret` is set, the ingress needs a
+# BackendTLSPolicy for intake, the projector and the gateway.
 route:
   enabled: false
   hostnames: []
@@ -104,7 +122,7 @@ storage:
   className: ""
 
 # Additional settings for all services, by name. `controlplane service intake --help` lists them. `HTTPS_PROXY`,
-# `HTTP_PROXY` and `NO_PROXY` also apply to the MCP server. Allow the proxy in `networkPolicy.egress`.
+# `HTTP_PROXY` and `NO_PROXY` also apply to runners and the MCP server. Allow the proxy in `networkPolicy.egress`.
 settings: {}
 
 resources:
@@ -116,7 +134,12 @@ resources:
   executor: *resources
   projector: *resources
   notifier: *resources
+  gateway: *resources
   mcp: *resources
+  # This includes the tools.
+  runner:
+    requests: { cpu: 250m, memory: 512Mi }
+    limits: { memory: 4Gi }
 
 probes:
   startup: { periodSeconds: 2, failureThreshold: 60 }
@@ -134,11 +157,12 @@ disruptionBudget:
 
 networkPolicy:
   enabled: true
-  # NetworkPolicy peers that may connect to intake and the projector, in addition to pods in this namespace.
+  # NetworkPolicy peers that may connect to intake, the projector and the gateway, in addition to pods in this namespace.
   callers: []
   # Workers and bridges in other namespaces that may connect to the broker, as NetworkPolicy peers.
   workers: []
   # Egress rules for destinations that services may connect to, in addition to the broker, DNS and identity providers.
+  # Gateways and runners may also connect to port 443.
   egress: []
 
 podAnnotations: {}

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Builds the container images `control-plane/services` and `control-plane/demo` from an existing binary.
+"""Builds the container images `control-plane/services`, `runner` and `demo` from an existing binary.
 
 Uses buildah, podman or docker, whichever is found first. If you have no binary, `docker compose build` compiles one.
 """
@@ -15,7 +15,7 @@ sys.path.insert(0, str(HERE.parent))
 
 import payload  # noqa: E402
 
-TARGETS = ("services", "demo")
+TARGETS = ("services", "runner", "demo")
 FILE = HERE / "Containerfile"
 
 

@@ -1,8 +1,8 @@
 # A control plane on one machine, with each service in its own container. Start it with `docker compose up`. Then run
 # commands such as `docker compose exec worker controlplane skill actions`, which lists the available actions.
 #
-# This setup is for evaluation. All containers read the same secrets directory. In production, each service has its own
-# password, connections are encrypted, and three brokers store the log.
+# This setup is for evaluation. All containers read the same secrets directory, and there is no backup. For production,
+# use ../compose.
 name: control-plane
 
 x-base: &base

@@ -20,7 +20,7 @@ def program(name: str, package: str) -> str:
     cache = cache_directory() / package
     if not cache.exists():
         unpack(package, cache)
-    for folder in ("usr/bin", "usr/sbin"):
+    for folder in ("usr/bin", "usr/sbin", "bin"):
         if (cache / folder / name).exists():
             return str(cache / folder / name)
     raise Missing(f"Debian's package `{package}` has no `{name}`")

@@ -171,12 +171,20 @@ def cargo_tool(name: str) -> str:
     return str(cached("tools", digest([name, version]), install) / "tool" / "bin" / name)
 
 
-def has_chromium() -> bool:
-    """Returns True if Chromium is on PATH. When run as root, installs it from Debian if it is missing."""
-    if not shutil.which("chromium") and os.geteuid() == 0 and shutil.which("apt-get"):
-        for command in (["update"], ["install", "--yes", "--no-install-recommends", *BROWSER_PACKAGES]):
+def has_programs(programs: tuple[str, ...], packages: tuple[str, ...]) -> bool:
+    """Returns True if the programs are on PATH. When run as root, installs the Debian packages if one is missing."""
+    if not all(map(shutil.which, programs)) and os.geteuid() == 0 and shutil.which("apt-get"):
+        for command in (["update"], ["install", "--yes", "--no-install-recommends", *packages]):
             subprocess.run(["apt-get", "--quiet", *command], capture_output=True, check=False)
-    return shutil.which("chromium") is not None
+    return all(map(shutil.which, programs))
+
+
+def has_chromium() -> bool:
+    return has_programs(("chromium",), BROWSER_PACKAGES)
+
+
+def has_isolation() -> bool:
+    return has_programs(("bwrap", "ip"), ("bubblewrap", "iproute2"))
 
 
 def install_packages() -> None:

@@ -65,6 +65,8 @@ VALUES: dict[str, dict[str, Any]] = {
         "route": {"enabled": True, "hostnames": ["control-plane.example.com"], "parentRefs": [{"name": "public"}]},
         "storage": {"location": "s3://backups"},
         "keys": {"secret": "keys"},
+        "gateway": {"url": "https://control-plane.example.com", "secret": "channels"},
+        "project": {"image": "project:1", "secret": "tools"},
         "preStop": {"sleep": {"seconds": 3}},
         "settings": {"CONTROL_PLANE_LOG": "debug", "CONTROL_PLANE_LIVE_EVENTS": 1e6},
         "networkPolicy": {"callers": [{"namespaceSelector": {}}], "egress": [{"ports": [{"port": 4318}]}]},
@@ -76,6 +78,7 @@ REFUSED: dict[str, dict[str, Any]] = {
     "unencrypted tokens": {"access": {"principalsSecret": "principals"}, "broker": {"tlsSecret": "broker"}},
     "unencrypted passwords": {"access": {"principalsSecret": "principals"}, "tls": {"secret": "public"}},
     "a directory as the storage": VALUES["encrypted"] | {"storage": {"location": "/srv/backup"}},
+    "two MCP servers": VALUES["encrypted"] | {"gateway": {"url": "https://control-plane.example.com"}},
     "open to nobody": {"tls": {"secret": "public"}, "broker": {"tlsSecret": "broker"}},
 }
 

@@ -164,6 +164,7 @@ def end_to_end() -> list[Check]:
     promised = ("shared/core/policy/*", "shared/core/rules/*", "shared/core/paths/*", "shared/tools/project/src/*",
                 "services/intake/src/*", "services/adapters/mcp/src/*", "services/adapters/channels/*", *hook, gateway,
                 local)  # fmt: skip
+    packaged = ("deploy/packages/*", "deploy/production/*", "deploy/ingress/*", gateway, local)
     examples = "*/check/example_clients.py"
     return [
         check("console", f"{CHECK}/console.py stories walk", *CONSOLE, gateway, "deploy/production/provider.py",
@@ -195,6 +196,9 @@ def end_to_end() -> list[Check]:
               "deploy/demo/clients/desk.json"),
         check("packages", f"{CHECK}/packages.py wheel archive chart", "deploy/packages/*", "deploy/production/*",
               local),
+        # Chromium's step has finished with apt by then.
+        check("chart", f"{CHECK}/containers.py chart", *packaged, needs=("seaweedfs", "chromium")),
+        check("compose", f"{CHECK}/containers.py compose", *packaged, needs=("chromium",)),
         check("clients", f"{CHECK}/example_clients.py", "deploy/demo/clients/*", "deploy/adoption/*",
               "shared/docs/guides/adoption*", "shared/docs/guides/clients.md", "services/intake/src/*"),
         check("processes", f"{CHECK}/example_processes.py", "deploy/demo/processes/*", sdk, examples,

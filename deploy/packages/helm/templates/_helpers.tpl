@@ -48,6 +48,77 @@ because TLS clients reject a wildcard certificate for a single-label domain.
 {{ (.Values.keys | default dict).secret | default (printf "%s-keys" (include "name" .)) }}
 {{- end }}
 
+{{/* `helm upgrade --reuse-values` omits the defaults of values that the installed chart does not have. */}}
+{{- define "public-url" -}}
+{{ (.Values.gateway | default dict).url | default "" }}
+{{- end }}
+
+{{- define "project-image" -}}
+{{ (.Values.project | default dict).image | default "" }}
+{{- end }}
+
+{{- define "sessions-secret" -}}
+{{- if .Values.access.sessionsSecret -}}
+{{ .Values.access.sessionsSecret }}
+{{- else if include "public-url" . -}}
+{{ include "name" . }}-sessions
+{{- end -}}
+{{- end }}
+
+{{- define "credentials-secret" -}}
+{{ .Values.project.credentialsSecret | default (printf "%s-credentials" (include "name" .)) }}
+{{- end }}
+
+{{- define "project-variables" -}}
+- { name: CONTROL_PLANE_PROJECT, value: /project/controlplane.yaml }
+- { name: CONTROL_PLANE_WORKSPACE, value: {{ .Values.project.workspace | quote }} }
+{{- end }}
+
+{{- define "proxy-variables" -}}
+{{- range $name, $value := .Values.settings }}
+{{- if hasSuffix "_PROXY" (upper $name) }}
+- { name: {{ $name }}, value: {{ $value | quote }} }
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{- define "broker-ca-volume" -}}
+- name: broker-ca
+  secret:
+    secretName: {{ .Values.broker.tlsSecret }}
+    defaultMode: 0440
+    items:
+      - { key: ca.crt, path: ca.crt }
+{{- end }}
+
+{{/* Takes the root context as `root`, and the pods' `component`. */}}
+{{- define "spread" -}}
+- maxSkew: 1
+  topologyKey: kubernetes.io/hostname
+  whenUnsatisfiable: ScheduleAnyway
+  labelSelector:
+    matchLabels: {{ include "labels" .root | nindent 6 }}
+      app.kubernetes.io/component: {{ .component }}
+{{- end }}
+
+{{/* Takes the same arguments as `spread`. */}}
+{{- define "disruption-budget" -}}
+{{- $values := .root.Values }}
+{{- if and $values.disruptionBudget.enabled (gt (int (index $values.replicas .component)) 1) }}
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: {{ include "name" .root }}-{{ .component }}
+  labels: {{ include "chart-labels" .root | nindent 4 }}
+spec:
+  maxUnavailable: {{ $values.disruptionBudget.maxUnavailable }}
+  selector:
+    matchLabels: {{ include "labels" .root | nindent 6 }}
+      app.kubernetes.io/component: {{ .component }}
+{{- end }}
+{{- end }}
+
 {{/* The broker records the paths of these files, so every pod mounts them at /run/storage. */}}
 {{- define "storage-volume" -}}
 - name: storage

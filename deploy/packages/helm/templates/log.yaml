@@ -73,10 +73,5 @@ spec:
               - { key: archiver.password, path: archiver.password }
               {{- end }}
         {{- if .Values.broker.tlsSecret }}
-        - name: broker-ca
-          secret:
-            secretName: {{ .Values.broker.tlsSecret }}
-            defaultMode: 0440
-            items:
-              - { key: ca.crt, path: ca.crt }
+        {{- include "broker-ca-volume" . | nindent 8 }}
         {{- end }}

@@ -52,11 +52,7 @@ spec:
             {{- else }}
             - { name: CONTROL_PLANE_PLAINTEXT, value: allow }
             {{- end }}
-            {{- range $name, $value := .Values.settings }}
-            {{- if hasSuffix "_PROXY" (upper $name) }}
-            - { name: {{ $name }}, value: {{ $value | quote }} }
-            {{- end }}
-            {{- end }}
+            {{- include "proxy-variables" . | nindent 12 }}
           {{- if or .Values.preStop (include "has-sleep-hook" .) }}
           # This server closes immediately on SIGTERM, so traffic must stop being routed to it before then.
           lifecycle:

@@ -1,5 +1,5 @@
 {{- if .Values.networkPolicy.enabled }}
-# Services connect to the broker and to no other pod in this chart. Callers can reach only intake and the projector.
+# Services connect to the broker and to no other pod in this chart. Callers can reach only their HTTP port.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
@@ -49,7 +49,7 @@ spec:
   podSelector:
     matchLabels: {{ include "labels" . | nindent 6 }}
     matchExpressions:
-      - { key: app.kubernetes.io/component, operator: NotIn, values: [broker, mcp] }
+      - { key: app.kubernetes.io/component, operator: NotIn, values: [broker, gateway, mcp, runner] }
   policyTypes: [Egress]
   egress:
     - ports:
@@ -91,22 +91,25 @@ spec:
     - ports:
         - { port: {{ .Values.postgres.port | default 5432 }} }
 {{- end }}
-{{- if .Values.mcp.enabled }}
+{{- $clients := dict "mcp" .Values.mcp.enabled "gateway" (include "public-url" .) "runner" (include "project-image" .) }}
+{{- range $component, $isEnabled := $clients }}
+{{- if $isEnabled }}
 ---
-# The MCP server reaches the control plane the same way that agents do.
+# These pods call HTTPS services: the control plane at its public URL, chat providers, or the APIs of tools.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
-  name: {{ include "name" . }}-mcp
-  labels: {{ include "chart-labels" . | nindent 4 }}
+  name: {{ include "name" $ }}-{{ $component }}
+  labels: {{ include "chart-labels" $ | nindent 4 }}
 spec:
   podSelector:
-    matchLabels: {{ include "labels" . | nindent 6 }}
-      app.kubernetes.io/component: mcp
+    matchLabels: {{ include "labels" $ | nindent 6 }}
+      app.kubernetes.io/component: {{ $component }}
   policyTypes: [Egress]
   egress:
     - ports:
         - { port: 443 }
+{{- end }}
 {{- end }}
 {{- if .Values.broker.enabled }}
 ---

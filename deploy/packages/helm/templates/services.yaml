@@ -1,4 +1,9 @@
-{{- $asked := list "intake" "projector" }}
+{{- $asked := list "intake" "projector" "gateway" }}
+{{- $url := include "public-url" . }}
+{{- $sessions := include "sessions-secret" . }}
+{{- if and $url .Values.mcp.enabled }}
+{{- fail "the gateway replaces the MCP server: remove mcp.enabled" }}
+{{- end }}
 {{- if not (or .Values.tls.secret (eq .Values.tls.plaintext "allow")) }}
 {{- fail (print "tokens would cross the network unencrypted: set tls.secret to a certificate, "
   "or set tls.plaintext to `allow` if another layer encrypts the traffic") }}
@@ -20,8 +25,16 @@
 {{- if .Values.notices.secret }}
 {{- $services = append $services "notifier" }}
 {{- end }}
+{{- if $url }}
+{{- $services = append $services "gateway" }}
+{{- end }}
 {{- range $service := $services }}
+{{- $pods := dict "root" $ "component" $service }}
+{{- $isGateway := eq $service "gateway" }}
+{{- $hasProject := and $isGateway (include "project-image" $) }}
+{{- $hasStorage := and (not $isGateway) $.Values.storage.location }}
 {{- $isAsked := has $service $asked }}
+{{- $hasPrincipals := and $isAsked (not $isGateway) $.Values.access.principalsSecret }}
 {{- $isEncrypted := and $isAsked (not (empty $.Values.tls.secret)) }}
 {{- $hasPostgres := and (eq $service "projector") ($.Values.postgres | default dict).secret }}
 {{- $signs := and (eq $service "projector") (not (hasKey ($.Values.settings | default dict) "CONTROL_PLANE_CHECKPOINT_KEY_FILE")) }}
@@ -50,7 +63,7 @@ spec:
       labels: {{ include "labels" $ | nindent 8 }}
         app.kubernetes.io/component: {{ $service }}
       annotations:
-        prometheus.io/scrape: "true"
+        prometheus.io/scrape: {{ not $isGateway | quote }}
         prometheus.io/port: "8080"
         prometheus.io/scheme: {{ ternary "https" "http" $isEncrypted }}
         {{- with $.Values.podAnnotations }}{{ toYaml . | nindent 8 }}{{ end }}
@@ -60,13 +73,18 @@ spec:
       enableServiceLinks: false
       terminationGracePeriodSeconds: {{ $.Values.terminationGracePeriodSeconds }}
       securityContext: {{ include "pod-security" $ | nindent 8 }}
-      topologySpreadConstraints:
-        - maxSkew: 1
-          topologyKey: kubernetes.io/hostname
-          whenUnsatisfiable: ScheduleAnyway
-          labelSelector:
-            matchLabels: {{ include "labels" $ | nindent 14 }}
-              app.kubernetes.io/component: {{ $service }}
+      topologySpreadConstraints: {{ include "spread" $pods | nindent 8 }}
+      {{- if $hasProject }}
+      initContainers:
+        - name: project
+          image: {{ $.Values.project.image }}
+          imagePullPolicy: {{ $.Values.image.pullPolicy }}
+          command: [cp, -R, /project/., /copy]
+          resources: {{ $.Values.resources.gateway | toYaml | nindent 12 }}
+          securityContext: {{ include "container-security" $ | nindent 12 }}
+          volumeMounts:
+            - { name: project, mountPath: /copy }
+      {{- end }}
       containers:
         - name: {{ $service }}
           image: {{ include "image" $ }}
@@ -74,6 +92,10 @@ spec:
           args: [service, {{ $service }}]
           ports:
             - { name: http, containerPort: 8080 }
+          {{- if and $isGateway $.Values.gateway.secret }}
+          envFrom:
+            - secretRef: { name: {{ $.Values.gateway.secret }} }
+          {{- end }}
           env:
             - { name: CONTROL_PLANE_NATS_URL, value: {{ include "broker-url" $ | quote }} }
             - { name: CONTROL_PLANE_NATS_USER, value: {{ $service }} }
@@ -89,13 +111,13 @@ spec:
             {{- else if $isAsked }}
             - { name: CONTROL_PLANE_PLAINTEXT, value: allow }
             {{- end }}
-            {{- if and $isAsked $.Values.access.principalsSecret }}
+            {{- if $hasPrincipals }}
             - { name: CONTROL_PLANE_PRINCIPALS_FILE, value: /run/principals/principals.json }
             {{- end }}
             {{- if and $isAsked $.Values.access.identityProviders }}
             - { name: CONTROL_PLANE_IDENTITY_PROVIDERS_FILE, value: /run/providers/identity-providers.json }
             {{- end }}
-            {{- if and $isAsked $.Values.access.sessionsSecret }}
+            {{- if and $isAsked $sessions }}
             - { name: CONTROL_PLANE_SESSION_KEY_FILE, value: /run/sessions/sessions.key }
             {{- end }}
             {{- if eq $service "projector" }}
@@ -104,7 +126,7 @@ spec:
             {{- if $signs }}
             - { name: CONTROL_PLANE_CHECKPOINT_KEY_FILE, value: /run/checkpoints/checkpoints.pem }
             {{- end }}
-            {{- if $.Values.storage.location }}
+            {{- if $hasStorage }}
             # After a restore, the broker records the paths on the operator's machine.
             - { name: CONTROL_PLANE_STORAGE_KEY_FILE, value: /run/storage/key }
             {{- if $.Values.storage.credentialsSecret }}
@@ -119,14 +141,19 @@ spec:
             {{- end }}
             {{- if eq $service "notifier" }}
             - { name: CONTROL_PLANE_NOTICES_FILE, value: /run/notices/destinations.json }
-            {{- with $.Values.notices.consoleUrl }}
+            {{- with $.Values.notices.consoleUrl | default $url }}
             - { name: CONTROL_PLANE_CONSOLE_URL, value: {{ . | quote }} }
             {{- end }}
+            {{- else if and $isAsked $url }}
+            - { name: CONTROL_PLANE_CONSOLE_URL, value: {{ $url | quote }} }
+            {{- end }}
+            {{- if $hasProject }}
+            {{- include "project-variables" $ | nindent 12 }}
             {{- end }}
             {{- range $name, $value := $.Values.settings }}
             - { name: {{ $name }}, value: {{ include "scalar" $value | quote }} }
             {{- end }}
-          {{- with $.Values.preStop }}
+          {{- with $.Values.preStop | default (and $isGateway (include "has-sleep-hook" $) (dict "sleep" (dict "seconds" 5))) }}
           lifecycle:
             preStop: {{ toYaml . | nindent 14 }}
           {{- end }}
@@ -137,7 +164,7 @@ spec:
           securityContext: {{ include "container-security" $ | nindent 12 }}
           volumeMounts:
             - { name: broker, mountPath: /run/broker, readOnly: true }
-            {{- if $.Values.storage.location }}
+            {{- if $hasStorage }}
             - { name: storage, mountPath: /run/storage, readOnly: true }
             {{- end }}
             {{- if $signs }}
@@ -149,13 +176,13 @@ spec:
             {{- if $isEncrypted }}
             - { name: tls, mountPath: /run/tls, readOnly: true }
             {{- end }}
-            {{- if and $isAsked $.Values.access.principalsSecret }}
+            {{- if $hasPrincipals }}
             - { name: principals, mountPath: /run/principals, readOnly: true }
             {{- end }}
             {{- if and $isAsked $.Values.access.identityProviders }}
             - { name: providers, mountPath: /run/providers, readOnly: true }
             {{- end }}
-            {{- if and $isAsked $.Values.access.sessionsSecret }}
+            {{- if and $isAsked $sessions }}
             - { name: sessions, mountPath: /run/sessions, readOnly: true }
             {{- end }}
             {{- if eq $service "projector" }}
@@ -170,8 +197,15 @@ spec:
             {{- if eq $service "notifier" }}
             - { name: notices, mountPath: /run/notices, readOnly: true }
             {{- end }}
+            {{- if $hasProject }}
+            - { name: project, mountPath: /project, readOnly: true }
+            {{- end }}
       volumes:
-        {{- if $.Values.storage.location }}
+        {{- if $hasProject }}
+        - name: project
+          emptyDir: {}
+        {{- end }}
+        {{- if $hasStorage }}
         {{- include "storage-volume" $ | nindent 8 }}
         {{- end }}
         {{- if $signs }}
@@ -193,18 +227,13 @@ spec:
               - { key: archiver.password, path: archiver.password }
               {{- end }}
         {{- if $.Values.broker.tlsSecret }}
-        - name: broker-ca
-          secret:
-            secretName: {{ $.Values.broker.tlsSecret }}
-            defaultMode: 0440
-            items:
-              - { key: ca.crt, path: ca.crt }
+        {{- include "broker-ca-volume" $ | nindent 8 }}
         {{- end }}
         {{- if $isEncrypted }}
         - name: tls
           secret: { secretName: {{ $.Values.tls.secret }}, defaultMode: 0440 }
         {{- end }}
-        {{- if and $isAsked $.Values.access.principalsSecret }}
+        {{- if $hasPrincipals }}
         - name: principals
           secret: { secretName: {{ $.Values.access.principalsSecret }}, defaultMode: 0440 }
         {{- end }}
@@ -224,9 +253,9 @@ spec:
         - name: notices
           secret: { secretName: {{ $.Values.notices.secret }}, defaultMode: 0440 }
         {{- end }}
-        {{- if and $isAsked $.Values.access.sessionsSecret }}
+        {{- if and $isAsked $sessions }}
         - name: sessions
-          secret: { secretName: {{ $.Values.access.sessionsSecret }}, defaultMode: 0440 }
+          secret: { secretName: {{ $sessions }}, defaultMode: 0440 }
         {{- end }}
   {{- if eq $service "projector" }}
   volumeClaimTemplates:
@@ -254,19 +283,7 @@ spec:
   ports:
     - { name: http, port: 8080, targetPort: http }
 {{- end }}
-{{- if and $.Values.disruptionBudget.enabled (gt (int (index $.Values.replicas $service)) 1) }}
----
-apiVersion: policy/v1
-kind: PodDisruptionBudget
-metadata:
-  name: {{ include "name" $ }}-{{ $service }}
-  labels: {{ include "chart-labels" $ | nindent 4 }}
-spec:
-  maxUnavailable: {{ $.Values.disruptionBudget.maxUnavailable }}
-  selector:
-    matchLabels: {{ include "labels" $ | nindent 6 }}
-      app.kubernetes.io/component: {{ $service }}
-{{- end }}
+{{- include "disruption-budget" $pods }}
 {{- end }}
 {{- with .Values.access.identityProviders }}
 ---
