@@ -4,6 +4,7 @@
 
 mod capabilities;
 pub mod cloud_events;
+pub mod deployment;
 pub mod examples;
 mod feeds;
 pub(crate) mod grant;

@@ -11,6 +11,7 @@
 mod contracts {
     mod asyncapi;
     mod canonical;
+    mod deployment;
     mod documents;
     mod envelope;
     mod files;

@@ -1,48 +1,6 @@
 //! The routing of requests to services.
 
-use std::{collections::BTreeSet, fs, path::PathBuf};
-
-use contracts::registry::{Kind, OperationName, RESOURCES, routing};
-
-/// An ingress that serves both services at one address must know which operations are queries.
-#[test]
-fn the_ingress_examples_list_every_query() {
-    let queries: BTreeSet<String> = OperationName::ALL
-        .into_iter()
-        .filter(|operation| operation.entry().kind == Kind::Query)
-        .flat_map(|operation| {
-            let short = operation.short_name();
-            [format!("/v1/{short}"), format!("/v1/controlPlane.{short}")]
-        })
-        .collect();
-    for example in ["nginx.conf", "http-route.yaml"] {
-        let file = PathBuf::from("../../../deploy/ingress").join(example);
-        let text = fs::read_to_string(file).unwrap();
-        let named: BTreeSet<String> = text
-            .split_whitespace()
-            .filter(|word| word.starts_with("/v1/") && word.contains('.'))
-            .map(str::to_owned)
-            .collect();
-        assert_eq!(named, queries, "deploy/ingress/{example}");
-        for path in routing::API_DOCUMENT_PATHS {
-            assert!(
-                text.split_whitespace().any(|word| word == path),
-                "deploy/ingress/{example}: {path}"
-            );
-        }
-        // Web console paths are routed by their first segment.
-        let words: BTreeSet<&str> = text
-            .split(|of: char| !of.is_ascii_lowercase() && of != '-')
-            .collect();
-        for path in routing::PAGES
-            .iter()
-            .chain([&routing::ASSETS, &routing::SESSION])
-        {
-            let first = path.split('/').nth(1).unwrap();
-            assert!(words.contains(first), "deploy/ingress/{example}: {path}");
-        }
-    }
-}
+use contracts::registry::{Kind, RESOURCES, routing};
 
 #[test]
 fn console_paths_do_not_overlap_with_api_paths() {
