@@ -1,5 +1,5 @@
 //! Shares the control plane between workspaces and principals. A rejected request stores nothing, so the caller can
-//! retry it. All counts belong to this process.
+//! retry it.
 //!
 //! * [`file`]: the configured quotas
 //! * [`key`]: whose quota a request counts against
@@ -7,6 +7,7 @@
 //! * [`pacing`]: slows a flooding workspace while another one is active
 //! * [`backlog`]: limits on the executions that are waiting to start
 //! * [`ledger`]: attributes the backlog to workspaces and principals
+//! * [`sharing`]: adds the counts of the other replicas
 
 mod backlog;
 mod file;
@@ -14,6 +15,7 @@ mod key;
 mod ledger;
 mod pacing;
 mod rate;
+pub(crate) mod sharing;
 
 use std::{
     path::PathBuf,
@@ -32,8 +34,10 @@ use self::{
     backlog::Backlog,
     file::{Applicable, QuotaFile},
     key::Key,
+    ledger::Entry,
     pacing::Pacer,
     rate::Rates,
+    sharing::{Pending, Usage},
 };
 
 /// The number of steps, or of bytes in a draft, that count as one submission toward the flood rate. An execution's cost
@@ -50,6 +54,7 @@ pub(crate) struct Quotas {
     rates: Mutex<Rates>,
     pacer: Mutex<Pacer>,
     backlog: Backlog,
+    pending: Pending,
 }
 
 /// An execution that is about to be created.
@@ -92,6 +97,7 @@ impl Quotas {
             rates: Mutex::default(),
             pacer: Mutex::default(),
             backlog: Backlog::new(waiting_max),
+            pending: Pending::default(),
         }
     }
 
@@ -119,7 +125,16 @@ impl Quotas {
             return Ok(());
         }
         let key = Key::of(caller);
-        lock(&self.rates).admit(&key, &self.file.applicable(&key), Instant::now())
+        self.admit_request(&key, &self.file.applicable(&key))
+    }
+
+    fn admit_request(&self, key: &Key, quotas: &Applicable) -> Result<(), Problem> {
+        lock(&self.rates).admit(key, quotas, Instant::now())?;
+        let rates = [quotas.principal, quotas.workspace].map(|it| it.requests_per_second);
+        if rates.iter().any(Option::is_some) {
+            self.pending.add(key, Usage::Request);
+        }
+        Ok(())
     }
 
     /// Admits an execution that does not exist yet. Waits if the workspace is being paced.
@@ -131,12 +146,61 @@ impl Quotas {
     ) -> Result<(), Problem> {
         let key = Key::of(caller);
         let quotas = self.file.applicable(&key);
-        lock(&self.rates).admit(&key, &quotas, Instant::now())?;
+        self.admit_request(&key, &quotas)?;
         let weight = execution.draft.map_or(1, weight);
         self.pace(host, &key, &quotas, weight).await?;
         let is_shared = lock(&self.pacer).is_shared(&key.workspace, Instant::now());
         self.backlog.refresh(host.journal.as_ref()).await;
-        self.backlog.admit(key, &quotas, is_shared, &execution)
+        let entry = self.backlog.admit(key, &quotas, is_shared, &execution)?;
+        let usage = Usage::Execution {
+            aggregate: entry.aggregate.prefix().to_owned(),
+            start: entry.start,
+            is_reserved: entry.is_reserved,
+        };
+        self.pending.add(&entry.key, usage);
+        Ok(())
+    }
+
+    /// Counts what another replica has admitted.
+    async fn count_elsewhere(&self, host: &Host, report: Vec<(Key, Usage)>) {
+        // Otherwise, the ledger of a replica without requests would only grow.
+        if report
+            .iter()
+            .any(|it| matches!(it.1, Usage::Execution { .. }))
+        {
+            self.backlog.refresh(host.journal.as_ref()).await;
+        }
+        let now = Instant::now();
+        for (key, usage) in report {
+            let quotas = self.file.applicable(&key);
+            match usage {
+                Usage::Request => lock(&self.rates).charge(&key, &quotas, now),
+                Usage::Submission {
+                    weight,
+                    is_admitted,
+                } => {
+                    let cost = pacing::cost(quotas.flood_rate, weight);
+                    lock(&self.pacer).observe(&key.workspace, cost, is_admitted, now);
+                }
+                Usage::Execution {
+                    aggregate,
+                    start,
+                    is_reserved,
+                } => {
+                    let Ok(aggregate) = AggregateId::from_prefix(&aggregate) else {
+                        continue;
+                    };
+                    let is_shared = lock(&self.pacer).is_shared(&key.workspace, now);
+                    let entry = Entry {
+                        key,
+                        aggregate,
+                        start,
+                        is_reserved,
+                    };
+                    self.backlog.add(entry, &quotas, is_shared);
+                }
+            }
+        }
     }
 
     /// Admits another run of an existing execution. Retries have their own consumer, so they are paced but are not
@@ -155,6 +219,14 @@ impl Quotas {
     ) -> Result<(), Problem> {
         let now = Instant::now();
         let turn = lock(&self.pacer).schedule(key, quotas.flood_rate, weight, now);
+        let is_admitted = turn.is_ok();
+        self.pending.add(
+            key,
+            Usage::Submission {
+                weight,
+                is_admitted,
+            },
+        );
         let until = *turn.as_ref().unwrap_or(&(now + REJECTION_DELAY));
         if until > now {
             tokio::select! {

@@ -55,6 +55,19 @@ struct State {
     has_quotas: bool,
 }
 
+impl State {
+    fn add(&mut self, entry: Entry, quotas: &Applicable, is_shared: bool) {
+        self.note_quotas(quotas, is_shared);
+        self.waiting += 1;
+        self.ledger.push(entry);
+    }
+
+    fn note_quotas(&mut self, quotas: &Applicable, is_shared: bool) {
+        self.has_quotas |=
+            workspace_quota(quotas, is_shared).is_some() || quotas.principal.backlog.is_some();
+    }
+}
+
 impl Backlog {
     pub fn new(max: u64) -> Self {
         Self {
@@ -72,11 +85,10 @@ impl Backlog {
         quotas: &Applicable,
         is_shared: bool,
         execution: &NewExecution<'_>,
-    ) -> Result<(), Problem> {
+    ) -> Result<Entry, Problem> {
         let mut state = lock(&self.state);
-        let quota = quotas.workspace.backlog.map(|limit| u64::from(limit.get()));
-        let quota = quota.or(is_shared.then_some(SHARED_BACKLOG_DEFAULT));
-        state.has_quotas |= quota.is_some() || quotas.principal.backlog.is_some();
+        let quota = workspace_quota(quotas, is_shared);
+        state.note_quotas(quotas, is_shared);
         let ledger = &state.ledger;
         let workspace = &key.workspace;
         let own = ledger.of_principal(&key);
@@ -102,14 +114,19 @@ impl Backlog {
                 state.waiting, self.max
             )));
         }
-        state.waiting += 1;
-        state.ledger.push(Entry {
+        let entry = Entry {
             key,
             aggregate: execution.aggregate.clone(),
             start: execution.start,
             is_reserved: is_full || reached_quota.is_some(),
-        });
-        Ok(())
+        };
+        state.add(entry.clone(), quotas, is_shared);
+        Ok(entry)
+    }
+
+    /// Counts an execution that another replica has admitted.
+    pub fn add(&self, entry: Entry, quotas: &Applicable, is_shared: bool) {
+        lock(&self.state).add(entry, quotas, is_shared);
     }
 
     /// Refreshes the counts if they are stale. If another request is already refreshing them, the previous values are
@@ -138,8 +155,9 @@ impl Backlog {
             }
         }
         if size > admitted_before {
-            // Other replicas contribute to the backlog, so its size does not reveal which of these executions have
-            // started. After a timeout, the next refresh continues.
+            // The ledger lacks some executions, such as those from before a restart, so the size does not reveal
+            // which of its own have started.
+            // After a timeout, the next refresh continues.
             let _ = timeout(QUERY_TIMEOUT, self.remove_started(journal)).await;
         }
     }
@@ -179,6 +197,11 @@ impl Backlog {
             }
         }
     }
+}
+
+fn workspace_quota(quotas: &Applicable, is_shared: bool) -> Option<u64> {
+    let quota = quotas.workspace.backlog.map(|limit| u64::from(limit.get()));
+    quota.or(is_shared.then_some(SHARED_BACKLOG_DEFAULT))
 }
 
 /// Returns whether a principal may exceed a limit that others have used up. `own` is the number of its waiting

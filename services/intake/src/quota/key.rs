@@ -7,9 +7,10 @@ use contracts::{
     ids::{PrincipalId, WorkspaceId},
     problem::{Code, Problem},
 };
+use serde::{Deserialize, Serialize};
 
 /// The principal that work is counted against: the owner of the credential, even if it acts for someone else.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(super) struct Key {
     pub workspace: WorkspaceId,
     pub principal: PrincipalId,

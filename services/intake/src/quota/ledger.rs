@@ -1,4 +1,4 @@
-//! The executions that this process admitted and that may still be waiting to start, oldest first.
+//! The executions that were admitted and that may still be waiting to start, oldest first.
 
 use std::collections::{BTreeMap, VecDeque};
 

@@ -64,15 +64,9 @@ impl Pacer {
         weight: usize,
         now: Instant,
     ) -> Result<Instant, Problem> {
-        let weight = u32::try_from(weight.max(1)).unwrap_or(u32::MAX);
-        // A draft has not been validated yet, so its cost is capped.
-        let cost = (Duration::from_secs(1) / rate.max(1)).saturating_mul(weight);
-        let cost = cost.min(BURST);
+        let cost = cost(rate, weight);
         let workspace = &key.workspace;
-        let must_yield = self
-            .0
-            .iter()
-            .any(|(other, it)| other != workspace && it.is_protected(now));
+        let must_yield = self.must_yield(workspace, now);
         let activity = self.activity(workspace, now);
         activity.record(cost, now);
         if !must_yield {
@@ -101,6 +95,29 @@ impl Pacer {
         })
     }
 
+    /// Counts a submission that another replica has received. If it was admitted, it has taken a turn.
+    pub fn observe(
+        &mut self,
+        workspace: &WorkspaceId,
+        cost: Duration,
+        is_admitted: bool,
+        now: Instant,
+    ) {
+        let has_taken_turn = is_admitted && self.must_yield(workspace, now);
+        let activity = self.activity(workspace, now);
+        activity.record(cost, now);
+        if has_taken_turn && activity.is_flooding(now) {
+            activity.next_turn = activity.next_turn.max(now) + cost;
+        } else if has_taken_turn {
+            activity.spread_burst(cost, now);
+        }
+    }
+
+    fn must_yield(&self, workspace: &WorkspaceId, now: Instant) -> bool {
+        let mut all = self.0.iter();
+        all.any(|(other, it)| other != workspace && it.is_protected(now))
+    }
+
     /// Returns whether another workspace has submitted work in the last day.
     pub fn is_shared(&self, workspace: &WorkspaceId, now: Instant) -> bool {
         let mut all = self.0.iter();
@@ -120,6 +137,14 @@ impl Pacer {
             warned_at: None,
         })
     }
+}
+
+/// Returns the time that a submission takes up at the flood rate.
+pub(super) fn cost(rate: u32, weight: usize) -> Duration {
+    let weight = u32::try_from(weight.max(1)).unwrap_or(u32::MAX);
+    // A draft has not been validated yet, so its cost is capped.
+    let cost = (Duration::from_secs(1) / rate.max(1)).saturating_mul(weight);
+    cost.min(BURST)
 }
 
 impl Activity {
@@ -181,6 +206,26 @@ impl Activity {
 #[cfg(test)]
 mod tests {
     use super::{super::key::key, *};
+
+    #[test]
+    fn two_replicas_together_admit_a_flood_at_its_rate() {
+        let mut replicas = [Pacer::default(), Pacer::default()];
+        let start = Instant::now();
+        let flood = key("acme", "bot");
+        let quiet = key("globex", "eve");
+        // Only one replica hears from the quiet workspace itself.
+        replicas[0].schedule(&quiet, 50, 1, start).unwrap();
+        replicas[1].observe(&quiet.workspace, cost(50, 1), true, start);
+        let mut admitted = 0;
+        for ms in 0..30_000 {
+            let now = start + Duration::from_millis(ms);
+            replicas.swap(0, 1);
+            let is_admitted = replicas[0].schedule(&flood, 50, 1, now).is_ok();
+            replicas[1].observe(&flood.workspace, cost(50, 1), is_admitted, now);
+            admitted += usize::from(is_admitted && ms >= 20_000);
+        }
+        assert!((490..=510).contains(&admitted), "{admitted}");
+    }
 
     struct Clocked {
         pacer: Pacer,

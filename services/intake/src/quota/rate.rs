@@ -14,6 +14,9 @@ use super::{
 /// workspace to twice this amount, so that a busy colleague cannot shut it out.
 const BURST: Duration = Duration::from_secs(1);
 
+/// Replicas that admit a burst at the same time exceed the quota together. The caller makes up for this much of it.
+const DEBT_MAX: Duration = Duration::from_secs(5);
+
 /// A principal is busy if it uses more than its workspace's quota divided by this number.
 const BUSY_DIVISOR: u32 = 4;
 
@@ -37,35 +40,43 @@ enum Allowance {
 impl Rates {
     /// Counts one request. A rejected request is not counted.
     pub fn admit(&mut self, key: &Key, quotas: &Applicable, now: Instant) -> Result<(), Problem> {
-        let mut charges = Vec::new();
-        if let Some(rate) = quotas.principal.requests_per_second {
-            let own = Allowance::Principal(key.clone());
-            let used = self.used(&own, now) + interval(rate);
-            if used > BURST {
-                return Err(error(&key.to_string(), rate));
-            }
-            charges.push((own, used));
+        if let Some(rate) = quotas.principal.requests_per_second
+            && self.used(&Allowance::Principal(key.clone()), now) + interval(rate) > BURST
+        {
+            return Err(error(&key.to_string(), rate));
         }
         if let Some(rate) = quotas.workspace.requests_per_second {
-            let share = Allowance::Share(key.clone());
-            let share_used = self.used(&share, now);
-            let burst = if share_used < BURST { BURST * 2 } else { BURST };
+            let is_busy = self.used(&Allowance::Share(key.clone()), now) >= BURST;
+            let burst = if is_busy { BURST } else { BURST * 2 };
             let workspace = Allowance::Workspace(key.workspace.clone());
-            let used = self.used(&workspace, now) + interval(rate);
-            if used > burst {
+            if self.used(&workspace, now) + interval(rate) > burst {
                 return Err(error(&format!("workspace `{}`", key.workspace), rate));
             }
-            let share_used = share_used + interval(rate) * BUSY_DIVISOR;
-            charges.extend([(workspace, used), (share, share_used.min(BURST * 2))]);
         }
-        for (allowance, used) in charges {
+        self.charge(key, quotas, now);
+        Ok(())
+    }
+
+    /// Counts one request that has been admitted, possibly by another replica.
+    pub fn charge(&mut self, key: &Key, quotas: &Applicable, now: Instant) {
+        let mut charges = Vec::new();
+        if let Some(rate) = quotas.principal.requests_per_second {
+            charges.push((Allowance::Principal(key.clone()), interval(rate), DEBT_MAX));
+        }
+        if let Some(rate) = quotas.workspace.requests_per_second {
+            let workspace = Allowance::Workspace(key.workspace.clone());
+            let share = Allowance::Share(key.clone());
+            charges.push((workspace, interval(rate), DEBT_MAX));
+            charges.push((share, interval(rate) * BUSY_DIVISOR, BURST * 2));
+        }
+        for (allowance, cost, used_max) in charges {
+            let used = (self.used(&allowance, now) + cost).min(used_max);
             self.replenished_at.insert(allowance, now + used);
         }
         if self.replenished_at.len() >= self.sweep_threshold.max(SWEEP_THRESHOLD_MIN) {
             self.replenished_at.retain(|_, at| *at > now);
             self.sweep_threshold = self.replenished_at.len() * 2;
         }
-        Ok(())
     }
 
     fn used(&self, allowance: &Allowance, now: Instant) -> Duration {
@@ -125,6 +136,21 @@ mod tests {
             }
         }
         assert!((200..=240).contains(&total), "{total}");
+    }
+
+    #[test]
+    fn what_replicas_admitted_at_once_delays_later_requests() {
+        let mut rates = Rates::default();
+        let start = Instant::now();
+        let bot = key("acme", "bot");
+        for _ in 0..20 {
+            rates.charge(&bot, &quotas(0, 10), start);
+        }
+        let is_admitted = |ms| {
+            let now = start + Duration::from_millis(ms);
+            rates.admit(&bot, &quotas(0, 10), now).is_ok()
+        };
+        assert_eq!([0, 1099, 1100].map(is_admitted), [false, false, true]);
     }
 
     #[test]

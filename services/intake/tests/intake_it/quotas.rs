@@ -113,6 +113,20 @@ async fn the_most_specific_backlog_quota_applies() {
 }
 
 #[tokio::test]
+async fn replicas_share_a_quota() {
+    let mut world = World::stalled().await;
+    let quotas = for_sam(&json!({ "backlog": 60 }));
+    let _other = world.start_intake(&quotas, &[]).await;
+    let other = world.address;
+    let _intake = world.start_intake(&quotas, &[]).await;
+    assert_eq!(world.fill("sam", "quota of 60 ").await, 60);
+    assert_ne!(world.address, other);
+    world.address = other;
+    // The last report may still be on its way.
+    assert!(world.fill("sam", "quota of 60 ").await < 30);
+}
+
+#[tokio::test]
 async fn accepted_intents_can_be_resent_and_cancelled_over_quota() {
     let mut world = World::stalled().await;
     let _intake = world

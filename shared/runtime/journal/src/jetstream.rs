@@ -406,6 +406,11 @@ impl Messaging for JetStreamJournal {
         serve::serve(&self.link, subject, queue).await
     }
 
+    async fn broadcast(&self, subject: String, payload: bytes::Bytes) -> Result<(), Unavailable> {
+        let sent = self.link.send(subject, None, payload).await;
+        sent.map_err(|error| Unavailable::new("inform the other replicas", error))
+    }
+
     async fn announce_turn(&self, turn: &Turn) -> Result<(), Unavailable> {
         turns::announce(&self.link, turn).await
     }

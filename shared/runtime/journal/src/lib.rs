@@ -367,6 +367,12 @@ pub trait Messaging: Send + Sync {
     /// queue group.
     async fn serve(&self, subject: &str, queue: &str) -> Result<Box<dyn Requests>, Unavailable>;
 
+    /// Sends a message to each queue group that [serves](Self::serve) the subject, without awaiting a response. An
+    /// implementation for a single process has no other replicas to inform.
+    async fn broadcast(&self, _subject: String, _payload: bytes::Bytes) -> Result<(), Unavailable> {
+        Ok(())
+    }
+
     /// Notifies the process that is writing to an aggregate that another writer needs it to pause, or has finished.
     /// The message is neither stored nor acknowledged.
     async fn announce_turn(&self, turn: &Turn) -> Result<(), Unavailable>;

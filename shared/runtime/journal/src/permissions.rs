@@ -15,6 +15,7 @@
 //! * tail: `$JS.API.CONSUMER.CREATE.<stream>.*` except for the names of durable consumers, and `$JS.FC.<stream>.>`
 //! * schedule a timer: `cp.timer.arm.<service>.>`, where `<service>` receives the timer
 //! * announce a turn: `cp.turn.>`
+//! * share the use of quotas between the replicas of intake: `cp.usage.*`
 //! * store an object: `cp.object.>`
 //! * read and store budget totals: `$JS.API.DIRECT.GET` and `$JS.API.STREAM.MSG.GET` on their stream, and
 //!   `cp.spent.>`
@@ -105,6 +106,9 @@ pub const CROSS_ACCOUNT_PREFIX: &str = "_R_.";
 /// The services that wait for the backup before an unrepeatable call.
 const BACKUP_CLIENTS: [Service; 2] = [Service::Executor, Service::Intake];
 
+/// The prefix of the subjects on which the replicas of intake report what they have admitted.
+pub const USAGE_ROOT: &str = "cp.usage";
+
 /// The user for operator tools.
 pub const OPERATOR: &str = "operator";
 
@@ -178,6 +182,8 @@ pub fn for_service(
             let streams = streams.streams_of(event).into_iter();
             streams.map(move |id| format!("$JS.API.CONSUMER.INFO.{}.{consumer}", id.name()))
         }));
+        publish.push(format!("{USAGE_ROOT}.*"));
+        subscribe.push(format!("{USAGE_ROOT}.*"));
         // Intake stores rejected messages and deletes inbox messages that clients cannot parse.
         publish.push("cp.refused.>".to_owned());
         // Intake passes a user's sign-in to the tool's bridge. It cannot call the tool.

@@ -210,7 +210,7 @@ async fn a_small_store_has_room_for_the_inboxes_of_many_workspaces() {
         ..InstallOptions::new(count(1))
     };
     let installed = install(&options, many()).await.unwrap();
-    assert_eq!(installed.created.len(), 8 + 20);
+    assert_eq!(installed.created.len(), 9 + 20);
 
     // `install` updates an inbox that was created by an older version.
     let client = server.client().await;
