@@ -120,17 +120,18 @@ services:
       CONTROL_PLANE_ARCHIVER_PASSWORD_FILE: /run/secrets/archiver.password
       CONTROL_PLANE_CHECKPOINT_KEY_FILE: /run/secrets/checkpoints.pem
 
-  # To start it, put `destinations.json` and its secrets in `notices`, and add `COMPOSE_PROFILES=notices` to `.env`.
   notifier:
     <<: *service
     command: [service, notifier]
     secrets: [notifier.password, storage.key]
-    profiles: [notices]
-    volumes: ["${STORAGE}:${STORAGE}:ro", "./notices:/notices:ro"]
+    volumes: ["${STORAGE}:${STORAGE}:ro", "./project:/project:ro", "./notices:/notices:ro"]
+    # For the token of a Slack channel with `approvals`.
+    env_file: [secrets/gateway.env]
     environment:
-      <<: *environment
+      <<: [*environment, *project]
       CONTROL_PLANE_NATS_USER: notifier
       CONTROL_PLANE_NATS_PASSWORD_FILE: /run/secrets/notifier.password
+      # Optional, for destinations that the project does not define.
       CONTROL_PLANE_NOTICES_FILE: /notices/destinations.json
 
   gateway:

@@ -31,7 +31,7 @@ if [ -e .env ]; then
   done
 fi
 
-mkdir -p secrets tls project data/log data/read-model data/runner
+mkdir -p secrets tls project notices data/log data/read-model data/runner
 touch secrets/gateway.env secrets/runner.env
 for key in storage sessions credentials; do
   [ -s "secrets/$key.key" ] || openssl rand -hex -out "secrets/$key.key" 32

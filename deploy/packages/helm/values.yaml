@@ -13,7 +13,7 @@ gateway:
   # The public URL, such as `https://control-plane.example.com`. If it is set, the gateway serves MCP clients, their
   # sign-in and the project's channels. See shared/docs/operations/gateway.md.
   url: ""
-  # A secret whose entries become the gateway's environment variables, for the channels' secrets.
+  # A secret with the channels' secrets, whose entries become environment variables of the gateway and the notifier.
   secret: ""
 
 project:
@@ -74,7 +74,11 @@ access:
 
 # Notification destinations. See shared/docs/guides/notifications.md.
 notices:
-  # A secret with `destinations.json` and the files that it references. If it is not set, no notifier runs.
+  # A secret with the files that the project's `notifications` refer to, such as `approvers.url`, and the directory of the
+  # project in which they appear.
+  filesSecret: ""
+  filesDirectory: .
+  # A secret with `destinations.json` and the files that it references. A notifier runs if this or `project.image` is set.
   secret: ""
   # The public URL of the console, used for links in notifications. Defaults to `gateway.url`.
   consoleUrl: ""

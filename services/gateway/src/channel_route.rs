@@ -1,11 +1,11 @@
-//! The route `/channels/<name>`.
+//! The route `/channels/<name>`, and its status.
 
 use axum::{
     Router,
     body::Body,
     extract::{Path, State},
     http::{HeaderMap, Uri},
-    routing::post,
+    routing::{get, post},
 };
 use channels::{Endpoint, REQUEST_BYTES_MAX};
 use edge::http::{HttpRejection, body};
@@ -13,7 +13,15 @@ use edge::http::{HttpRejection, body};
 pub fn to(endpoint: &Endpoint) -> Router {
     Router::new()
         .route("/channels/{name}", post(receive).get(receive))
+        .route("/channels/{name}/status", get(status))
         .with_state(endpoint.clone())
+}
+
+async fn status(
+    State(endpoint): State<Endpoint>,
+    Path(name): Path<String>,
+) -> Result<(), HttpRejection> {
+    Ok(endpoint.check(&name)?)
 }
 
 async fn receive(

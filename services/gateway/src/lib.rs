@@ -1,12 +1,11 @@
 //! The single address of a control plane. It holds no state of the log, and reaches the services only through their API.
 //!
 //! * [`proxy`]: forwards commands and queries, and issues sign-in links; [`upstreams`]: the services behind it
-//! * [`agents`]: the endpoints for MCP clients; [`session_key`]: protects their tokens and the shared state
+//! * [`session_key`]: protects the tokens of MCP clients and the shared state
 //! * [`oauth`]: the authorization server for MCP clients
 //! * [`connections`]: the endpoints with which the console connects tools
 //! * [`channel_route`]: the endpoint of chats and webhooks
 
-pub mod agents;
 pub mod channel_route;
 pub mod connections;
 pub mod oauth;

@@ -58,8 +58,8 @@ const SCOPE: &str = "mcp";
 
 /// Replicas with the same key and the same store act as one server.
 pub struct Server {
-    pub(crate) api: TokenClient,
-    pub(crate) address: Address,
+    pub api: TokenClient,
+    pub address: Address,
     key: Arc<SessionKey>,
     providers: Option<Providers>,
     /// The open consent pages, by the code that they display.
@@ -98,7 +98,7 @@ impl Server {
         Ok(self.sign_ins.import(file).await?)
     }
 
-    pub(crate) fn routes(self: Arc<Self>, stop: CancellationToken) -> Router {
+    pub fn routes(self: Arc<Self>, stop: CancellationToken) -> Router {
         let for_clients = Router::new()
             .route("/.well-known/oauth-authorization-server", get(metadata))
             .route(REGISTER, post(registration::register))

@@ -1,6 +1,6 @@
 //! The key that the gateway shares with intake and the projector.
 
-use std::{fs, path::Path};
+use std::{fs, path::Path, sync::Arc};
 
 use auth::{
     principals::{channels::ChannelPass, clients::Delegation},
@@ -13,7 +13,7 @@ use serde::{Serialize, de::DeserializeOwned};
 use serde_json::Value;
 use shared_state::{Cipher, StoreError};
 
-pub struct SessionKey(Seal);
+pub struct SessionKey(Arc<Seal>);
 
 impl SessionKey {
     pub fn read(file: &Path) -> Result<Self, Failure> {
@@ -25,7 +25,11 @@ impl SessionKey {
         };
         let text = fs::read_to_string(file).map_err(|it| unusable(&it))?;
         let seal = Seal::parse(&Secret::new(&text));
-        seal.map(Self).map_err(|it| unusable(&it))
+        seal.map(Arc::new).map(Self).map_err(|it| unusable(&it))
+    }
+
+    pub fn shared(&self) -> Arc<Seal> {
+        Arc::clone(&self.0)
     }
 
     pub fn channel_token(&self, pass: &ChannelPass) -> String {

@@ -101,7 +101,8 @@ pub async fn start(host: Arc<Host>, config: Config) -> anyhow::Result<Work> {
         Quotas::load(config.queued_max, config::quotas_file())?,
     );
     let slack = slack::routes(&intake, config::slack_file())?;
-    let routes = instrument_routes(api::routes(Arc::clone(&intake)).merge(slack), &host);
+    let others = slack.merge(principal::invitation::routes(&intake));
+    let routes = instrument_routes(api::routes(Arc::clone(&intake)).merge(others), &host);
     let options = config.api_options(Service::Intake);
     let requests = micro::run(
         options.clone(),
@@ -115,7 +116,12 @@ pub async fn start(host: Arc<Host>, config: Config) -> anyhow::Result<Work> {
         task: tokio::spawn(async move {
             let schedules = schedule::runs::submit_all(Arc::clone(&intake));
             let principals = principal::file::record_changes(Arc::clone(&intake));
-            tokio::try_join!(requests, inbox::run(options, intake), schedules, principals)?;
+            let inbox = inbox::run(options, Arc::clone(&intake));
+            let usage = async {
+                quota::sharing::run(&intake.host, &intake.quotas).await;
+                Ok(())
+            };
+            tokio::try_join!(requests, inbox, schedules, principals, usage)?;
             Ok(())
         }),
     })

@@ -1,8 +1,10 @@
 //! `controlPlane.principal.add`, `.change`, `.rotate`, `.revoke` and `.reinstate`
 //!
 //! * [`file`]: records changes to the principals file
+//! * [`invitation`]: a credential that is exchanged for a token
 
 pub(crate) mod file;
+pub(crate) mod invitation;
 
 use std::collections::BTreeSet;
 
@@ -75,7 +77,8 @@ pub(crate) async fn add(call: &Call<'_>, input: AddInput) -> Result<TokenOutput,
         };
         principal::add(history, added).map_err(IntoProblem::problem)
     });
-    Ok(token_output(id, &committed.await?, secret))
+    let output = token_output(id, &committed.await?, secret);
+    Ok(invitation::if_requested(call, input.invite, output))
 }
 
 pub(crate) async fn change(call: &Call<'_>, input: ChangeInput) -> Result<ChangeOutput, Problem> {
@@ -104,7 +107,8 @@ pub(crate) async fn rotate(call: &Call<'_>, input: RotateInput) -> Result<TokenO
         principal::rotate(history, id, token, overlap_ms, call.actor(), now)
             .map_err(IntoProblem::problem)
     });
-    Ok(token_output(id, &committed.await?, secret))
+    let output = token_output(id, &committed.await?, secret);
+    Ok(invitation::if_requested(call, input.invite, output))
 }
 
 pub(crate) async fn revoke(call: &Call<'_>, input: RevokeInput) -> Result<ChangeOutput, Problem> {
@@ -262,6 +266,7 @@ fn token_output(
     TokenOutput {
         principal: committed.history.state().summary(id),
         token,
+        invitation_expires_at: None,
         position: Some(committed.history.position()),
     }
 }

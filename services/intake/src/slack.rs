@@ -4,24 +4,24 @@
 //! outlasts the request and retries transient errors. If the response must precede the outcome, the user is notified of
 //! the delay and then of the outcome, so that even a crash loses no click unnoticed.
 //!
-//! * [`settings`]: the operator's file
+//! * [`settings`]: the operator's file; [`source`]: that file or a channel, which links the user
 //! * [`click`]: the payload, and replies to its user
 //! * [`vote`]: the checks and the command
 
 mod click;
 mod settings;
+mod source;
 mod vote;
 
 use std::{
     collections::BTreeMap,
-    io,
     path::{Path, PathBuf},
     pin::pin,
     sync::{Arc, Weak},
     time::Duration,
 };
 
-use auth::watched::Watched;
+use auth::slack::RelayedClick;
 use axum::{Router, body::Body, extract::State, http::HeaderMap, routing::post};
 use contracts::{
     ids::BlockId,
@@ -36,7 +36,11 @@ use tokio::{
     time::{Instant, sleep, timeout_at},
 };
 
-use self::{click::Click, settings::Settings};
+use self::{
+    click::Click,
+    settings::Settings,
+    source::{SlackFile, Source},
+};
 use crate::state::Intake;
 
 /// Slack includes the whole message, URL-encoded.
@@ -60,8 +64,7 @@ type Queues = BTreeMap<(String, BlockId), Weak<Mutex<()>>>;
 
 struct Endpoint {
     intake: Arc<Intake>,
-    file: PathBuf,
-    settings: Watched<Settings>,
+    file: Option<Arc<SlackFile>>,
     unverified: Semaphore,
     pending: Arc<Semaphore>,
     queues: Mutex<Queues>,
@@ -72,17 +75,14 @@ pub fn check_file(path: &Path) -> anyhow::Result<()> {
     Settings::read(path).map(drop)
 }
 
-/// Returns the endpoint, or no route if there is no Slack file.
+/// Returns the endpoint, or no route if nothing could verify a click.
 pub(crate) fn routes(intake: &Arc<Intake>, file: Option<PathBuf>) -> anyhow::Result<Router> {
-    let Some(file) = file else {
+    if file.is_none() && intake.authenticator.principals().seal().is_none() {
         return Ok(Router::new());
-    };
+    }
     let endpoint = Endpoint {
         intake: Arc::clone(intake),
-        settings: Watched::load("the Slack file", vec![file.clone()], || {
-            Settings::read(&file)
-        })?,
-        file,
+        file: file.map(SlackFile::load).transpose()?.map(Arc::new),
         unverified: Semaphore::new(UNVERIFIED_BODIES_MAX),
         pending: Arc::new(Semaphore::new(PENDING_VOTES_MAX)),
         queues: Mutex::default(),
@@ -98,14 +98,14 @@ async fn receive(
     body: Body,
 ) -> Result<(), HttpRejection> {
     let received = Instant::now();
-    let Some(click) = endpoint.read_click(&headers, body).await? else {
+    let Some((click, source)) = endpoint.read_click(&headers, body).await? else {
         return Ok(());
     };
     let permit = Arc::clone(&endpoint.pending).try_acquire_owned();
     let permit = permit.map_err(|_| Problem::of(Code::RateLimited))?;
     let task = tokio::spawn(access::detach(Box::pin(async move {
         let _permit = permit;
-        endpoint.vote_and_reply(&click, received).await
+        endpoint.vote_and_reply(&click, &source, received).await
     })));
     match timeout_at(received + RESPOND_WITHIN, task).await {
         // Slack does not display the response's body. It does display a warning for an error status.
@@ -115,14 +115,16 @@ async fn receive(
 }
 
 impl Endpoint {
-    fn settings(&self) -> Arc<Settings> {
-        self.settings
-            .latest(|_| Settings::read(&self.file).map_err(io::Error::other))
-    }
-
     /// Returns `None` for a genuine request that is not a vote.
-    async fn read_click(&self, headers: &HeaderMap, body: Body) -> Result<Option<Click>, Problem> {
-        let settings = self.settings();
+    async fn read_click(
+        &self,
+        headers: &HeaderMap,
+        body: Body,
+    ) -> Result<Option<(Click, Source)>, Problem> {
+        if self.file.is_none() && !headers.contains_key(auth::slack::RELAYED) {
+            let detail = "there is no Slack file: use the address of the project's channel as the app's request URL";
+            return Err(Problem::new(Code::NotFound, detail));
+        }
         let _permit = self
             .unverified
             .try_acquire()
@@ -137,17 +139,7 @@ impl Endpoint {
         if field("ssl_check").is_some() {
             return Ok(None);
         }
-        let secrets = outbound::secret::read(&settings.signing_secret_file).map_err(|error| {
-            tracing::error!(%error, "cannot verify requests from Slack");
-            Problem::of(Code::Internal)
-        })?;
-        auth::slack::verify(
-            &secrets,
-            headers,
-            &body,
-            self.intake.authenticator.unix_seconds(),
-        )
-        .map_err(|reason| Problem::new(Code::Unauthenticated, reason))?;
+        let source = self.verify(headers, &body)?;
         let payload = field("payload").and_then(|it| serde_json::from_str(&it).ok());
         let payload = payload.ok_or_else(|| {
             Problem::new(
@@ -155,13 +147,43 @@ impl Endpoint {
                 "the form field `payload` must contain JSON",
             )
         })?;
-        Click::parse(&payload)
+        Ok(Click::parse(&payload)?.map(|click| (click, source)))
+    }
+
+    /// The operator's file takes precedence, because it may link fewer users than the project.
+    fn verify(&self, headers: &HeaderMap, body: &[u8]) -> Result<Source, Problem> {
+        let authenticator = &self.intake.authenticator;
+        let now = authenticator.unix_seconds();
+        let mut reason = "the channel's statement is invalid: check the session key and the clock";
+        if let Some(file) = &self.file {
+            let secrets = outbound::secret::read(&file.settings().signing_secret_file);
+            let secrets = secrets.map_err(|error| {
+                tracing::error!(%error, "cannot verify requests from Slack");
+                Problem::of(Code::Internal)
+            })?;
+            match auth::slack::verify(&secrets, headers, body, now) {
+                Ok(()) => return Ok(Source::File(Arc::clone(file))),
+                Err(cause) => reason = cause,
+            }
+        }
+        let seal = authenticator.principals().seal();
+        seal.and_then(|it| RelayedClick::open(it, headers, body, now))
+            .map(Source::Channel)
+            .ok_or_else(|| Problem::new(Code::Unauthenticated, reason))
     }
 
     /// Returns an error only if the vote failed and the user could not be notified.
-    async fn vote_and_reply(&self, click: &Click, received: Instant) -> Result<(), Problem> {
-        let settings = self.settings();
-        let mut voting = pin!(self.vote(click, received));
+    async fn vote_and_reply(
+        &self,
+        click: &Click,
+        source: &Source,
+        received: Instant,
+    ) -> Result<(), Problem> {
+        let replies = source.replies().map_err(|error| {
+            tracing::error!(%error, "cannot reply to clicks in Slack");
+            Problem::of(Code::Internal)
+        })?;
+        let mut voting = pin!(self.vote(click, source, received));
         let outcome = if let Ok(outcome) = timeout_at(received + RESPOND_WITHIN, &mut voting).await
         {
             outcome
@@ -169,12 +191,12 @@ impl Endpoint {
             let advice = "if no confirmation follows within five minutes, click again";
             let (outcome, _) = tokio::join!(
                 voting,
-                click.reply(&settings, "Your vote is delayed", advice)
+                click.reply(&replies, "Your vote is delayed", advice)
             );
             if outcome.is_ok() {
                 click
                     .reply(
-                        &settings,
+                        &replies,
                         "Your vote was recorded",
                         "no further action is needed",
                     )
@@ -190,20 +212,20 @@ impl Endpoint {
         } else {
             "This click was not recorded as a vote"
         };
-        if click.reply(&settings, summary, &problem.detail).await {
+        if click.reply(&replies, summary, &problem.detail).await {
             Ok(())
         } else {
             Err(problem)
         }
     }
 
-    async fn vote(&self, click: &Click, received: Instant) -> Result<(), Problem> {
+    async fn vote(&self, click: &Click, source: &Source, received: Instant) -> Result<(), Problem> {
         // An approval must not overtake a rejection that the same user clicked before it.
         let queue = self.queue(click).await;
         let _turn = queue.lock().await;
         let mut is_retry = false;
         loop {
-            let outcome = vote::cast(&self.intake, &self.settings(), click, is_retry).await;
+            let outcome = vote::cast(&self.intake, source, click, is_retry).await;
             let is_transient =
                 matches!(&outcome, Err(problem) if matches!(problem.status, 429 | 503 | 504));
             if !is_transient || received.elapsed() >= RETRY_PERIOD {

@@ -15,10 +15,11 @@ use telemetry::metrics::notices::NoticeOutcome;
 use tokio::time::Instant;
 
 use crate::{
+    available::Available,
     destinations::ValidatedDestination,
     health::{DeliverySlot, FAILURE_THRESHOLD, Lane, backoff_delay},
     notice::{self, Notice},
-    outbox::{Outbox, arm, destination_status, event_at_version, history},
+    outbox::{Outbox, arm, event_at_version, history},
     queued_message::QueuedMessage,
     report,
     send::{SendError, send},
@@ -42,12 +43,14 @@ impl Outbox {
         received: Instant,
     ) -> Result<(), ProcessingError> {
         let name = &message.destination;
-        let destinations = self.destinations.current();
+        let workspace = aggregate.workspace();
+        let catalogue = host.catalogue.catalogue_since(received).await?;
+        let notices = catalogue.notices(workspace);
+        let destinations = self.destinations.available(workspace, &catalogue).await;
         let Some(known) = destinations.get(name) else {
-            return self
-                .handle_unknown_destination(host, aggregate, message, received)
-                .await;
+            return retain(host, aggregate, message, notices, &destinations).await;
         };
+        let count = |outcome| host.metrics.notices.record(name.as_str(), outcome);
         let lane = lane(message);
         let slot = match self.health.acquire(name, lane) {
             Ok(slot) => slot,
@@ -60,8 +63,6 @@ impl Outbox {
             loaded => loaded?,
         };
         let event = event_at_version(&history, message.version)?;
-        let catalogue = host.catalogue.catalogue_since(received).await?;
-        let notices = catalogue.notices(aggregate.workspace());
         let now = host.now();
 
         let (secrets, task) = crate::secrets::load(host, &history, &catalogue).await?;
@@ -81,7 +82,7 @@ impl Outbox {
         let notice = match notice {
             Some(notice) if is_wanted(notices, message, known) => notice,
             Some(_) | None => {
-                self.count(host, name, NoticeOutcome::Outdated);
+                count(NoticeOutcome::Outdated);
                 return Ok(());
             }
         };
@@ -98,7 +99,7 @@ impl Outbox {
         let previous = notices.and_then(|notices| notices.destinations.get(name));
         // The status reports whether new messages arrive. An update may concern a channel that is no longer used.
         let sets_status = lane == Lane::New;
-        let status = |error: Option<&SendError>| destination_status(name, Some(known), error, now);
+        let status = |error: Option<&SendError>| destinations.status(name, error, now);
         let sent = send(known, &notice, Some(message), now).await;
         if let Ok(Some(posted)) = &sent
             && notice.card.is_some()
@@ -108,7 +109,7 @@ impl Outbox {
         let Err(error) = sent else {
             failpoint::reach("notifier.sent");
             slot.record_success();
-            self.count(host, name, NoticeOutcome::Sent);
+            count(NoticeOutcome::Sent);
             if sets_status
                 && previous.is_some_and(|previous| previous.state != DestinationState::Ready)
             {
@@ -120,7 +121,7 @@ impl Outbox {
         let delay = error.retry_after().unwrap_or_default();
         slot.pause(delay);
         drop(slot);
-        self.count(host, name, NoticeOutcome::Failed);
+        count(NoticeOutcome::Failed);
         let reason = error.for_log();
         tracing::warn!(destination = %name, id = %notice.id, reason, "notification delivery failed");
         if sets_status
@@ -131,81 +132,73 @@ impl Outbox {
         }
         match retry {
             Some(message) => {
-                self.schedule_retry(host, event, &message, &notice.title, delay)
-                    .await
+                schedule_retry(host, event, &message, &notice.title, delay, name.as_str()).await
             }
             None => Ok(()),
         }
     }
+}
 
-    /// Retains a message whose destination is missing from the destinations file, because the operator may add it.
-    async fn handle_unknown_destination(
-        &self,
-        host: &Host,
-        aggregate: &AggregateId,
-        message: &QueuedMessage,
-        received: Instant,
-    ) -> Result<(), ProcessingError> {
-        let catalogue = host.catalogue.catalogue_since(received).await?;
-        let notices = catalogue.notices(aggregate.workspace());
-        if !is_subscribed(notices, message) {
-            self.count(host, &message.destination, NoticeOutcome::Outdated);
-            return Ok(());
-        }
-        let history = history(host, aggregate).await?;
-        let event = event_at_version(&history, message.version)?;
-        let name = &message.destination;
-        let known = notices.and_then(|notices| notices.destinations.get(name));
-        if known.is_none_or(|known| known.state != DestinationState::Unknown) {
-            store_status(
-                host,
-                event,
-                destination_status(name, None, None, host.now()),
-            )
-            .await;
-        }
-        self.count(host, name, NoticeOutcome::Failed);
-        let title = message.trigger.as_str();
-        self.schedule_retry(host, event, message, title, Duration::ZERO)
-            .await
+/// Retains a message whose destination is not available, because the operator may add it or update the project.
+async fn retain(
+    host: &Host,
+    aggregate: &AggregateId,
+    message: &QueuedMessage,
+    notices: Option<&Notices>,
+    destinations: &Available,
+) -> Result<(), ProcessingError> {
+    let name = &message.destination;
+    let label = destinations.label(name);
+    if !is_subscribed(notices, message) {
+        host.metrics.notices.record(label, NoticeOutcome::Outdated);
+        return Ok(());
     }
+    let history = history(host, aggregate).await?;
+    let event = event_at_version(&history, message.version)?;
+    let known = notices.and_then(|notices| notices.destinations.get(name));
+    if known.is_none_or(|known| known.state != DestinationState::Unknown) {
+        store_status(host, event, destinations.status(name, None, host.now())).await;
+    }
+    host.metrics.notices.record(label, NoticeOutcome::Failed);
+    let title = message.trigger.as_str();
+    schedule_retry(host, event, message, title, Duration::ZERO, label).await
+}
 
-    /// Schedules a retry, unless the retry period has elapsed.
-    async fn schedule_retry(
-        &self,
-        host: &Host,
-        event: &RecordedEvent,
-        message: &QueuedMessage,
-        title: &str,
-        delay_min: Duration,
-    ) -> Result<(), ProcessingError> {
-        let name = &message.destination;
-        let now = host.now();
-        // Keep retrying while the approval is open, because a reminder or an escalation may be due days after its
-        // event.
-        let grace_ms = if message.posted.is_some() {
-            RETRY_PERIOD_MS
-        } else {
-            0
-        };
-        let is_approval_open = matches!(&event.event, Event::StepBlocked(blocked) if now < blocked.expires_at.plus_ms(grace_ms));
-        if now.since_ms(event.time()) > RETRY_PERIOD_MS && !is_approval_open {
-            tracing::error!(destination = %name, title, "dropping a notification: the retry period has elapsed");
-            self.count(host, name, NoticeOutcome::Dropped);
-            return Ok(());
-        }
-        let retry = QueuedMessage {
-            attempts: message.attempts + 1,
-            ..message.clone()
-        };
-        arm(
-            host,
-            &event.subject.aggregate,
-            &retry,
-            backoff_delay(retry.attempts).max(delay_min),
-        )
-        .await
+/// Schedules a retry, unless the retry period has elapsed. `label` is the destination's name in metrics.
+async fn schedule_retry(
+    host: &Host,
+    event: &RecordedEvent,
+    message: &QueuedMessage,
+    title: &str,
+    delay_min: Duration,
+    label: &str,
+) -> Result<(), ProcessingError> {
+    let name = &message.destination;
+    let now = host.now();
+    // Keep retrying while the approval is open, because a reminder or an escalation may be due days after its
+    // event.
+    let grace_ms = if message.posted.is_some() {
+        RETRY_PERIOD_MS
+    } else {
+        0
+    };
+    let is_approval_open = matches!(&event.event, Event::StepBlocked(blocked) if now < blocked.expires_at.plus_ms(grace_ms));
+    if now.since_ms(event.time()) > RETRY_PERIOD_MS && !is_approval_open {
+        tracing::error!(destination = %name, title, "dropping a notification: the retry period has elapsed");
+        host.metrics.notices.record(label, NoticeOutcome::Dropped);
+        return Ok(());
     }
+    let retry = QueuedMessage {
+        attempts: message.attempts + 1,
+        ..message.clone()
+    };
+    arm(
+        host,
+        &event.subject.aggregate,
+        &retry,
+        backoff_delay(retry.attempts).max(delay_min),
+    )
+    .await
 }
 
 fn lane(message: &QueuedMessage) -> Lane {

@@ -1,4 +1,4 @@
-//! The operator's destinations file, which lists the only endpoints that the notifier connects to.
+//! The definition of a destination, and the operator's file of them.
 //!
 //! The file is reloaded when it changes. Secrets are stored in separate files that are read for each message, so a
 //! new secret takes effect immediately.
@@ -22,9 +22,12 @@ use outbound::{
 use reqwest::{Client, Url};
 use schemars::JsonSchema;
 use serde::Deserialize;
+use serde_json::Value;
 
 use self::{mail::Mail, slack_app::SlackApp};
 use crate::signing_keys;
+
+const DESCRIPTION: &str = "the notification destinations";
 
 /// The notification destinations file.
 #[derive(Debug, Deserialize, JsonSchema)]
@@ -94,7 +97,7 @@ pub struct Endpoint {
 #[error("{0}")]
 struct InvalidEndpoint(String);
 
-type DestinationMap = BTreeMap<DestinationName, Arc<ValidatedDestination>>;
+pub type DestinationMap = BTreeMap<DestinationName, Arc<ValidatedDestination>>;
 
 pub struct Destinations {
     file: Option<PathBuf>,
@@ -125,7 +128,7 @@ impl Destinations {
         let all = match file {
             Some(path) => {
                 let paths = vec![path.to_owned()];
-                Watched::load("the notification destinations", paths, || read(path))?
+                Watched::load(DESCRIPTION, paths, || read(path))?
             }
             None => Watched::fixed(DestinationMap::new()),
         };
@@ -135,20 +138,48 @@ impl Destinations {
         })
     }
 
+    /// Like [`Self::open`], but the file may be created later.
+    pub fn open_optional(file: Option<&Path>) -> Result<Self, InvalidFile> {
+        let Some(path) = file.filter(|it| it.try_exists().is_ok_and(|exists| !exists)) else {
+            return Self::open(file);
+        };
+        let paths = vec![path.to_owned()];
+        Ok(Self {
+            file: Some(path.to_owned()),
+            all: Watched::load(DESCRIPTION, paths, || Ok(DestinationMap::new()))?,
+        })
+    }
+
     pub fn has_slack_app(&self) -> bool {
-        self.current()
-            .values()
-            .any(|it| matches!(**it, ValidatedDestination::SlackApp(_)))
+        self.current().values().any(|it| it.is_slack_app())
     }
 
     pub fn current(&self) -> Arc<DestinationMap> {
         let file = self.file.as_deref();
         self.all
-            .current(|_| file.map_or_else(|| Ok(DestinationMap::new()), read))
+            .latest(|_| file.map_or_else(|| Ok(DestinationMap::new()), read))
     }
 }
 
+/// Checks only the parts of a definition that do not depend on this machine.
+pub fn check_fields(definition: &Value) -> Result<(), String> {
+    parse(definition).map(drop)
+}
+
+fn parse(definition: &Value) -> Result<Written, String> {
+    Written::deserialize(definition).map_err(|error| error.to_string())
+}
+
 impl ValidatedDestination {
+    /// Relative paths start at `directory`.
+    pub fn new(definition: &Value, directory: &Path) -> Result<Self, String> {
+        validate_destination(parse(definition)?, directory)
+    }
+
+    pub fn is_slack_app(&self) -> bool {
+        matches!(self, Self::SlackApp(_))
+    }
+
     pub fn kind(&self) -> DestinationKind {
         match self {
             Self::Webhook(_) => DestinationKind::Webhook,

@@ -12,9 +12,11 @@
 //! * [`lists`]: one message for all steps of a `forEach` list
 //! * [`send`]: webhook, Slack and email transports
 //! * [`destinations`]: the operator's destinations file, with its [`signing_keys`]; [`health`]: destination health and backoff
+//! * [`available`]: the destinations of that file and of a project together
 //! * [`slack_updates`]: keeps Slack messages current
 //! * [`report`]: records destination status as events
 
+pub mod available;
 mod card;
 mod delivery;
 pub mod destinations;
@@ -41,16 +43,38 @@ use edge::{
 use host::{engine, process::Host};
 use journal::delivery::{ConsumerSpec, Purpose};
 
-use crate::{destinations::Destinations, notice::Console, outbox::Outbox};
+use crate::{
+    available::{Definitions, ProjectCopy},
+    destinations::Destinations,
+    notice::Console,
+    outbox::Outbox,
+};
 
-/// Starts the notifier.
+/// Starts a notifier that has only the operator's destinations.
 #[expect(clippy::unused_async, reason = "all services share this signature")]
 pub async fn start(host: Arc<Host>, config: Config) -> anyhow::Result<Work> {
-    let destinations = Destinations::open(config.notices_file.as_deref())?;
-    if destinations.current().is_empty() {
-        let file = names::NOTICES_FILE;
+    if config.project.is_some() {
+        tracing::warn!("this program ignores the project: run `controlplane service notifier`");
+    }
+    start_with(host, &config, None)
+}
+
+pub fn start_with(
+    host: Arc<Host>,
+    config: &Config,
+    project: Option<Box<dyn ProjectCopy>>,
+) -> anyhow::Result<Work> {
+    let path = config.notices_file.as_deref();
+    let file = match project {
+        Some(_) => Destinations::open_optional(path)?,
+        None => Destinations::open(path)?,
+    };
+    if project.is_none() && file.current().is_empty() {
         tracing::warn!(
-            "no notifications will be sent: set `{file}` to a file with at least one destination"
+            "no notifications will be sent: set `{}` to a file with at least one destination, or set `{}` and `{}`",
+            names::NOTICES_FILE,
+            names::PROJECT,
+            names::WORKSPACE
         );
     }
     let console = config
@@ -58,7 +82,7 @@ pub async fn start(host: Arc<Host>, config: Config) -> anyhow::Result<Work> {
         .as_deref()
         .map(Console::parse)
         .transpose()?;
-    let outbox = Outbox::new(destinations, console);
+    let outbox = Outbox::new(Definitions { file, project }, console);
     let specs = vec![
         ConsumerSpec::of(Service::Notifier, Purpose::Drive),
         ConsumerSpec::of(Service::Notifier, Purpose::OnDemand),

@@ -11,7 +11,7 @@ use contracts::{
         intake::{NoticeTestRequested, NoticesSet},
     },
     ids::DestinationName,
-    notice::{Destination, DestinationState, Trigger},
+    notice::{DestinationState, Trigger},
     record::RecordedEvent,
     subject::AggregateId,
     time::Timestamp,
@@ -30,7 +30,8 @@ use telemetry::metrics::notices::NoticeOutcome;
 use tokio::time::Instant;
 
 use crate::{
-    destinations::{Destinations, ValidatedDestination},
+    available::{Available, Definitions},
+    destinations::ValidatedDestination,
     health::Health,
     lists,
     notice::{Console, Notice},
@@ -48,7 +49,7 @@ const RESPONSE_TIMEOUT_MS: u64 = 60 * 1000;
 const REJECTION_NOTICES_SINCE_RULES: u32 = 3;
 
 pub struct Outbox {
-    pub(super) destinations: Destinations,
+    pub(super) destinations: Definitions,
     pub(super) console: Option<Console>,
     pub(super) health: Health,
 }
@@ -81,24 +82,12 @@ impl MessageHandler for Outbox {
 }
 
 impl Outbox {
-    pub fn new(destinations: Destinations, console: Option<Console>) -> Self {
+    pub fn new(destinations: Definitions, console: Option<Console>) -> Self {
         Self {
             destinations,
             console,
             health: Health::default(),
         }
-    }
-
-    /// Counts a delivery outcome. Names missing from the destinations file are caller-supplied, so they share one
-    /// metric series.
-    pub(super) fn count(&self, host: &Host, name: &DestinationName, outcome: NoticeOutcome) {
-        let all = self.destinations.current();
-        let name = if all.contains_key(name) {
-            name.as_str()
-        } else {
-            "(unknown)"
-        };
-        host.metrics.notices.record(name, outcome);
     }
 
     /// Sets a timer for each destination that is subscribed to an event, or responds to a request.
@@ -117,8 +106,8 @@ impl Outbox {
         let Some(notices) = catalogue.notices(workspace) else {
             return Ok(());
         };
-        let destinations = self.destinations.current();
-        if self.destinations.has_slack_app() {
+        let destinations = self.destinations.available(workspace, &catalogue).await;
+        if destinations.may_have_slack_app() {
             slack_updates::request(host, event).await?;
         }
         match &event.event {
@@ -126,7 +115,7 @@ impl Outbox {
                 let now = host.now();
                 for destination in notices.subscribers(Trigger::ApprovalWaits, event.time()) {
                     let is_webhook = matches!(
-                        destinations.get(destination).map(AsRef::as_ref),
+                        destinations.get(destination),
                         Some(ValidatedDestination::Webhook(_))
                     );
                     let wait = if is_webhook {
@@ -163,46 +152,17 @@ impl Outbox {
             Event::IncidentRaised(_) => {
                 queue_notifications(host, event, Trigger::IncidentRaised, notices).await?;
             }
-            Event::NoticesSet(set) => self.respond_to_set(host, event, set, notices).await?,
-            Event::NoticeTestRequested(test) => self.respond_to_test(host, event, test).await?,
+            Event::NoticesSet(set) => {
+                respond_to_set(host, event, set, notices, &destinations).await?;
+            }
+            Event::NoticeTestRequested(test) => {
+                self.respond_to_test(host, event, test, &destinations)
+                    .await?;
+            }
             _ => {}
         }
         failpoint::reach("notifier.armed");
         Ok(())
-    }
-
-    /// Reports the status of the destinations that new rules refer to.
-    async fn respond_to_set(
-        &self,
-        host: &Host,
-        event: &RecordedEvent,
-        set: &NoticesSet,
-        notices: &Notices,
-    ) -> Result<(), ProcessingError> {
-        let now = host.now();
-        let is_replaced = notices.set.as_deref() != Some(set);
-        if is_replaced && now.since_ms(set.set_at) > RESPONSE_TIMEOUT_MS {
-            return Ok(());
-        }
-        let workspace = event.subject.aggregate.workspace();
-        let all = self.destinations.current();
-        let statuses = notices.referenced_destinations().into_iter().map(|name| {
-            let configured = all.get(name).map(AsRef::as_ref);
-            let previous = notices.destinations.get(name);
-            match previous {
-                // A destination remains failing until a delivery succeeds.
-                Some(previous)
-                    if previous.state == DestinationState::Failing && configured.is_some() =>
-                {
-                    previous.clone()
-                }
-                Some(_) | None => destination_status(name, configured, None, now),
-            }
-        });
-        let statuses: Vec<_> = statuses.collect();
-        let version = Some(event.version());
-        let cause = Some(event.id());
-        report::store(host, workspace, version, cause, &statuses).await
     }
 
     async fn respond_to_test(
@@ -210,15 +170,14 @@ impl Outbox {
         host: &Host,
         event: &RecordedEvent,
         test: &NoticeTestRequested,
+        destinations: &Available,
     ) -> Result<(), ProcessingError> {
         let now = host.now();
         if now.since_ms(test.requested_at) > RESPONSE_TIMEOUT_MS {
             return Ok(());
         }
         let workspace = event.subject.aggregate.workspace();
-        let all = self.destinations.current();
-        let configured = all.get(&test.destination).map(AsRef::as_ref);
-        let failed = match configured {
+        let failed = match destinations.get(&test.destination) {
             Some(configured) => {
                 let notice = Notice::test(workspace, event.id(), now, self.console.as_ref());
                 let sent = send(configured, &notice, None, now).await;
@@ -226,16 +185,49 @@ impl Outbox {
                     let reason = error.for_log();
                     tracing::warn!(destination = %test.destination, reason, "test notification failed");
                 }
-                self.count(host, &test.destination, delivery_outcome(&sent));
+                let label = test.destination.as_str();
+                host.metrics.notices.record(label, delivery_outcome(&sent));
                 sent.err()
             }
             None => None,
         };
-        let status = destination_status(&test.destination, configured, failed.as_ref(), now);
+        let status = destinations.status(&test.destination, failed.as_ref(), now);
         let version = Some(event.version());
         let cause = Some(event.id());
         report::store(host, workspace, version, cause, &[status]).await
     }
+}
+
+/// Reports the status of the destinations that new rules refer to.
+async fn respond_to_set(
+    host: &Host,
+    event: &RecordedEvent,
+    set: &NoticesSet,
+    notices: &Notices,
+    destinations: &Available,
+) -> Result<(), ProcessingError> {
+    let now = host.now();
+    let is_replaced = notices.set.as_deref() != Some(set);
+    if is_replaced && now.since_ms(set.set_at) > RESPONSE_TIMEOUT_MS {
+        return Ok(());
+    }
+    let workspace = event.subject.aggregate.workspace();
+    let statuses = notices.referenced_destinations().into_iter().map(|name| {
+        match notices.destinations.get(name) {
+            // A destination remains failing until a delivery succeeds.
+            Some(previous)
+                if previous.state == DestinationState::Failing
+                    && destinations.get(name).is_some() =>
+            {
+                previous.clone()
+            }
+            Some(_) | None => destinations.status(name, None, now),
+        }
+    });
+    let statuses: Vec<_> = statuses.collect();
+    let version = Some(event.version());
+    let cause = Some(event.id());
+    report::store(host, workspace, version, cause, &statuses).await
 }
 
 /// Returns when a request stops accepting votes, which the intent's deadline can bring forward.
@@ -296,31 +288,6 @@ fn delivery_outcome<T>(sent: &Result<T, SendError>) -> NoticeOutcome {
         NoticeOutcome::Sent
     } else {
         NoticeOutcome::Failed
-    }
-}
-
-/// Returns the status of a destination, based on the destinations file and the delivery result, if any.
-pub fn destination_status(
-    name: &DestinationName,
-    configured: Option<&ValidatedDestination>,
-    failed: Option<&SendError>,
-    now: Timestamp,
-) -> Destination {
-    let (state, error) = match (configured, failed) {
-        (None, _) => {
-            let error =
-                "no destination with this name is configured in the operator's destinations file";
-            (DestinationState::Unknown, Some(error.to_owned()))
-        }
-        (Some(_), Some(failed)) => (DestinationState::Failing, Some(failed.to_string())),
-        (Some(_), None) => (DestinationState::Ready, None),
-    };
-    Destination {
-        name: name.clone(),
-        kind: configured.map(ValidatedDestination::kind),
-        state,
-        error,
-        since: now,
     }
 }
 

@@ -419,6 +419,56 @@ class ChannelCheck(Check):
             posts = [it for it in statuses if "repetition" not in str(it)]
             expect(len(posts) == 1, "a status was posted twice", str(posts))
 
+    def notifier(self) -> subprocess.Popen[bytes]:
+        data = self.root / ".control-plane"
+        context = json.loads((data / "context.json").read_text())
+        settings = {"NATS_URL": context["natsUrl"], "NATS_USER": "notifier", "LISTEN": "127.0.0.1:0",
+                    "NATS_PASSWORD_FILE": f"{data}/secrets/notifier.password", "STREAMS": str(context["streams"]),
+                    "DURABILITY": "process", "PROJECT": "served.yaml", "WORKSPACE": context["workspace"]}  # fmt: skip
+        variables = {f"CONTROL_PLANE_{name}": it for name, it in settings.items()}
+        log = self.root / "notifier.log"
+        notifier = self.processes.start(["controlplane", "service", "notifier"], log, cwd=self.root,
+                                        env=self.env | variables)  # fmt: skip
+        self.processes.until(notifier, log, "running")
+        return notifier
+
+    def shared_approvals(self) -> None:
+        def write(name: str, channel: str) -> None:
+            file = json.loads((self.root / name).read_text())
+            file["channels"]["slack"] = {
+                "kind": "slack", "secret": "${SECRET}", "token": "${TOKEN}", "apiUrl": self.remote.url,
+                "approvals": channel, "users": {"U1": "requester", "U2": "colleague"},
+                "commands": [{"match": "say {it}", "call": "core.echo/echo", "reply": False}],
+            }  # fmt: skip
+            file |= {"teams": {"desk": ["colleague"]}, "rules": [{"ask": "core.echo/echo", "approvers": ["desk"]}]}
+            (self.root / "edit").write_text(json.dumps(file))
+            (self.root / "edit").replace(self.root / name)
+
+        def apply(channel: str) -> None:
+            write("applied.yaml", channel)
+            self.run("controlplane", "apply", "--project", "applied.yaml", "--key", "publisher.pem", "--yes")
+
+        def problems() -> str:
+            return json.dumps(self.command("status")["notifications"])
+
+        notifier = self.notifier()
+        apply("C7")
+        expect("has another version" in problems(), "an outdated copy is not reported", problems())
+        write("served.yaml", "C7")
+        apply("C7")
+        expect(problems() == "[]", "an updated copy is still reported", problems())
+        # An edit of the copy alone must not redirect the approvals.
+        _, self.url = self.gateway("third")
+        write("served.yaml", "C6")
+        request = mention("say V-1")
+        self.converse(request, "waiting for approval")
+        self.remote.post("V-1", '"action_id": "approve"', '"channel": "C7"')
+        click = self.click("V-1", "approve")
+        self.send(senders.slack(urlencode({"payload": json.dumps(click | {"user": {"id": "U9"}})})), 503)
+        self.send(senders.slack(urlencode({"payload": json.dumps(click)})))
+        self.remote.post("Approved by colleague")
+        self.processes.forget(notifier)
+
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
@@ -446,6 +496,7 @@ def main() -> int:
             ("the log replays", check.replay),
             ("a shared control plane runs only the applied channels", check.shared),
             ("gateways need no tokens, post each status once, and replace a killed one", check.replicas),
+            ("separate services post the file's approvals, and accept its voters", check.shared_approvals),
         ]
         return 0 if run_parts(parts, check.processes) else 1
 

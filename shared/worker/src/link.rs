@@ -111,7 +111,8 @@ fn report_broker_error(text: &str, denials: &watch::Sender<u64>) {
 }
 
 impl Link {
-    /// Connects to one or more comma-separated addresses. `password` may be the content of a `.creds` file.
+    /// Connects to one or more comma-separated addresses. `password` may be the content of a `.creds` file. An empty
+    /// `user` sends no credentials.
     pub async fn open(
         url: &str,
         user: &str,
@@ -124,6 +125,8 @@ impl Link {
         let mut options = if connection::is_jwt_credentials(password) {
             // Restore the final line break, which the parser needs and callers trim.
             ConnectOptions::with_credentials(&format!("{password}\n"))?
+        } else if user.is_empty() {
+            ConnectOptions::new()
         } else {
             ConnectOptions::with_user_and_password(user.to_owned(), password.to_owned())
         };

@@ -55,7 +55,7 @@ spec:
     - ports:
         - { port: {{ include "storage-port" . }} }
 {{- end }}
-{{- if .Values.notices.secret }}
+{{- if or .Values.notices.secret (include "project-image" .) }}
 ---
 # Only the notifier can reach webhooks and mail servers.
 apiVersion: networking.k8s.io/v1

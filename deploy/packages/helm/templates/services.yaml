@@ -22,7 +22,7 @@
 {{- fail "pods share no directory: set storage.location to `s3://BUCKET/PREFIX`" }}
 {{- end }}
 {{- $services := list "intake" "planner" "verifier" "executor" "projector" }}
-{{- if .Values.notices.secret }}
+{{- if or .Values.notices.secret (include "project-image" .) }}
 {{- $services = append $services "notifier" }}
 {{- end }}
 {{- if $url }}
@@ -31,7 +31,10 @@
 {{- range $service := $services }}
 {{- $pods := dict "root" $ "component" $service }}
 {{- $isGateway := eq $service "gateway" }}
-{{- $hasProject := and $isGateway (include "project-image" $) }}
+{{- $isNotifier := eq $service "notifier" }}
+{{- $hasProject := and (or $isGateway $isNotifier) (include "project-image" $) }}
+{{- $hasDestinations := and $isNotifier $.Values.notices.secret }}
+{{- $hasFiles := and $isNotifier $hasProject $.Values.notices.filesSecret }}
 {{- $hasStorage := and (not $isGateway) $.Values.storage.location }}
 {{- $isAsked := has $service $asked }}
 {{- $hasPrincipals := and $isAsked (not $isGateway) $.Values.access.principalsSecret }}
@@ -79,11 +82,20 @@ spec:
         - name: project
           image: {{ $.Values.project.image }}
           imagePullPolicy: {{ $.Values.image.pullPolicy }}
+          {{- if $hasFiles }}
+          # The links follow updates of the secret.
+          command: [sh, -c, 'cp -R /project/. /copy && mkdir -p "$0" && ln -sf /run/files/* "$0"',
+            {{ print "/copy/" $.Values.notices.filesDirectory | quote }}]
+          {{- else }}
           command: [cp, -R, /project/., /copy]
-          resources: {{ $.Values.resources.gateway | toYaml | nindent 12 }}
+          {{- end }}
+          resources: {{ index $.Values.resources $service | toYaml | nindent 12 }}
           securityContext: {{ include "container-security" $ | nindent 12 }}
           volumeMounts:
             - { name: project, mountPath: /copy }
+            {{- if $hasFiles }}
+            - { name: files, mountPath: /run/files, readOnly: true }
+            {{- end }}
       {{- end }}
       containers:
         - name: {{ $service }}
@@ -92,7 +104,7 @@ spec:
           args: [service, {{ $service }}]
           ports:
             - { name: http, containerPort: 8080 }
-          {{- if and $isGateway $.Values.gateway.secret }}
+          {{- if and (or $isGateway $hasProject) $.Values.gateway.secret }}
           envFrom:
             - secretRef: { name: {{ $.Values.gateway.secret }} }
           {{- end }}
@@ -139,8 +151,10 @@ spec:
             {{- if and (eq $service "intake") $.Values.notices.slackSecret }}
             - { name: CONTROL_PLANE_SLACK_FILE, value: /run/slack/slack.json }
             {{- end }}
-            {{- if eq $service "notifier" }}
+            {{- if $hasDestinations }}
             - { name: CONTROL_PLANE_NOTICES_FILE, value: /run/notices/destinations.json }
+            {{- end }}
+            {{- if $isNotifier }}
             {{- with $.Values.notices.consoleUrl | default $url }}
             - { name: CONTROL_PLANE_CONSOLE_URL, value: {{ . | quote }} }
             {{- end }}
@@ -194,8 +208,11 @@ spec:
             {{- if and (eq $service "intake") $.Values.notices.slackSecret }}
             - { name: slack, mountPath: /run/slack, readOnly: true }
             {{- end }}
-            {{- if eq $service "notifier" }}
+            {{- if $hasDestinations }}
             - { name: notices, mountPath: /run/notices, readOnly: true }
+            {{- end }}
+            {{- if $hasFiles }}
+            - { name: files, mountPath: /run/files, readOnly: true }
             {{- end }}
             {{- if $hasProject }}
             - { name: project, mountPath: /project, readOnly: true }
@@ -249,7 +266,11 @@ spec:
         - name: slack
           secret: { secretName: {{ $.Values.notices.slackSecret }}, defaultMode: 0440 }
         {{- end }}
-        {{- if eq $service "notifier" }}
+        {{- if $hasFiles }}
+        - name: files
+          secret: { secretName: {{ $.Values.notices.filesSecret }}, defaultMode: 0440 }
+        {{- end }}
+        {{- if $hasDestinations }}
         - name: notices
           secret: { secretName: {{ $.Values.notices.secret }}, defaultMode: 0440 }
         {{- end }}

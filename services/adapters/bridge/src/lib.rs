@@ -3,6 +3,7 @@
 //!
 //! * [`file`]: the bridge file, which defines the served skills and how to connect to their tools
 //! * [`serving`]: the workers; [`path_guard`]: checks that the paths in a call are what policy took them for
+//! * [`placement`]: which runner receives the calls of an MCP server
 //! * [`mcp`]: tools of MCP servers; [`http`]: operations of HTTP APIs
 //! * [`proposal`]: generates a manifest and a bridge file from existing tools, for review and signing
 //! * [`remote`]: connections to the HTTP servers in a bridge file; `server`: their addresses and clients
@@ -17,6 +18,7 @@ pub mod file;
 pub mod http;
 pub mod mcp;
 pub mod path_guard;
+pub mod placement;
 pub mod proposal;
 pub mod remote;
 mod server;

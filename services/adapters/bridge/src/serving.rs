@@ -30,6 +30,7 @@ use crate::{
     http,
     mcp::{self, open_error::OpenError},
     path_guard,
+    placement::{Placement, Term},
     store::Store,
 };
 
@@ -40,6 +41,9 @@ const REPLY_MARGIN: Duration = Duration::from_millis(300);
 /// During an upgrade, old and new bridges share a subject, and the broker selects one at random. The value equals
 /// the wait for a missing worker.
 const VERSION_WAIT_MS: u64 = domain::execution::attempt_outcome::WORKER_WAIT_MS;
+
+/// A runner that has not got a server's calls by then reports that it is standing by.
+const STANDBY_AFTER: Duration = Duration::from_secs(2);
 
 /// The skills that a bridge serves, with all settings from its files resolved.
 pub struct Bridge {
@@ -157,51 +161,145 @@ impl Bridge {
         workspace: &str,
         stop: &CancellationToken,
     ) -> Result<(), ServeError> {
-        self.serve_and_report(worker, workspace, stop, &drop).await
+        self.serve_and_report(worker, workspace, None, stop, &drop)
+            .await
     }
 
-    /// Like [`Self::serve`], and passes the progress of the startup to `report`.
+    /// Like [`Self::serve`], and passes the progress of the startup to `report`. With a `placement`, the bridge must have
+    /// only one tool.
     pub async fn serve_and_report(
         self,
         worker: &Worker,
         workspace: &str,
+        placement: Option<&Placement>,
         stop: &CancellationToken,
         report: &(dyn Fn(ToolStatus) + Sync),
     ) -> Result<(), ServeError> {
         self.store.share(worker, workspace);
-        let startup = Startup {
-            waiting: AtomicUsize::new(self.skills.len()),
+        let skills = self.skills.into_iter();
+        let running = Running {
+            worker,
+            workspace,
+            skills: skills.map(|(name, it)| (name, Arc::new(it))).collect(),
             report,
         };
-        let skills: Vec<_> = self
-            .skills
-            .into_iter()
-            .map(|(name, it)| (name, Arc::new(it)))
+        let serving = async {
+            match placement.zip(running.skills().find(|it| it.server().is_some())) {
+                Some((placement, skill)) => {
+                    Box::pin(running.serve_alone(placement, skill, stop)).await
+                }
+                None => running.serve(stop).await,
+            }
+        };
+        let evicting: Vec<_> = running
+            .servers()
+            .map(|it| it.sessions.evict_idle())
             .collect();
+        let has_sessions = !evicting.is_empty();
+        let result = tokio::select! {
+            result = Box::pin(serving) => result,
+            _ = join_all(evicting), if has_sessions => unreachable!("eviction never ends"),
+        };
+        running.close_sessions().await;
+        result
+    }
+}
+
+struct Running<'a> {
+    worker: &'a Worker,
+    workspace: &'a str,
+    /// By entry point.
+    skills: Vec<(String, Arc<ServedSkills>)>,
+    report: &'a (dyn Fn(ToolStatus) + Sync),
+}
+
+impl Running<'_> {
+    fn skills(&self) -> std::vec::IntoIter<&ServedSkill> {
+        let all = self.skills.iter().flat_map(|it| it.1.iter());
+        all.collect::<Vec<_>>().into_iter()
+    }
+
+    fn servers(&self) -> std::vec::IntoIter<&mcp::Server> {
+        let all = self.skills().filter_map(ServedSkill::server);
+        all.collect::<Vec<_>>().into_iter()
+    }
+
+    fn startup(&self) -> Startup<'_> {
+        Startup {
+            waiting: AtomicUsize::new(self.skills.len()),
+            report: self.report,
+        }
+    }
+
+    async fn serve(&self, stop: &CancellationToken) -> Result<(), ServeError> {
+        let startup = self.startup();
         let mut serving = Vec::new();
-        let mut evicting = Vec::new();
-        let mut closing = Vec::new();
-        for (entry_point, served) in &skills {
+        for (entry_point, served) in &self.skills {
             serving.push(serve_entry_point(
-                worker,
-                workspace,
+                self.worker,
+                self.workspace,
                 entry_point,
                 served,
                 &startup,
                 stop,
             ));
-            for server in served.iter().filter_map(ServedSkill::server) {
-                evicting.push(server.sessions.evict_idle());
-                closing.push(server.sessions.close_all());
-            }
         }
-        let has_sessions = !evicting.is_empty();
-        let result = tokio::select! {
-            result = try_join_all(serving) => result,
-            _ = join_all(evicting), if has_sessions => unreachable!("eviction never ends"),
-        };
+        try_join_all(serving).await.map(drop)
+    }
+
+    /// Receives calls only while no other runner does. A runner whose server does not start leaves them to the others.
+    async fn serve_alone(
+        &self,
+        placement: &Placement,
+        skill: &ServedSkill,
+        stop: &CancellationToken,
+    ) -> Result<(), ServeError> {
+        let mut has_served = false;
+        while let Some(term) = stop
+            .run_until_cancelled(Box::pin(self.await_term(placement, skill)))
+            .await
+        {
+            if has_served && term.has_moved {
+                // Their callers have continued in other sessions.
+                self.close_sessions().await;
+            }
+            has_served = true;
+            let end = stop.child_token();
+            let holding = async {
+                end.run_until_cancelled(term.lost()).await;
+                end.cancel();
+                // Another runner can take over while the running calls finish.
+                drop(term);
+            };
+            let serving = async {
+                let _end = end.clone().drop_guard();
+                self.serve(&end).await
+            };
+            tokio::join!(serving, holding).0?;
+        }
+        Ok(())
+    }
+
+    async fn await_term(&self, placement: &Placement, skill: &ServedSkill) -> Term {
+        let startup = self.startup();
+        for server in self.servers() {
+            server.wait_until_connected(|it| startup.fail(it)).await;
+        }
+        let mut acquiring = std::pin::pin!(placement.acquire(&skill.key, &skill.version));
+        if let Ok(term) = tokio::time::timeout(STANDBY_AFTER, &mut acquiring).await {
+            return term;
+        }
+        tracing::info!(skill = %skill.key, "standing by while another runner is serving it");
+        (self.report)(ToolStatus::new(ToolState::Standby));
+        acquiring.await
+    }
+
+    async fn close_sessions(&self) {
+        let mut closing = Vec::new();
+        for server in self.servers() {
+            closing.push(server.sessions.close_all());
+        }
         join_all(closing).await;
-        result.map(|_| ())
     }
 }
 

@@ -56,7 +56,7 @@ pub struct Channel {
     pub(crate) strangers: Rate,
     /// The responses to messages that were not submitted.
     pub(crate) notices: Rate,
-    pub(crate) vote_secret: Option<String>,
+    pub(crate) voters: Option<std::sync::Arc<crate::Voters>>,
     recent: watch::Sender<VecDeque<ExecutionId>>,
     warnings: Rate,
     paused_until: watch::Sender<Instant>,
@@ -95,7 +95,7 @@ impl Channel {
             users: Rate::new(MESSAGES_PER_SENDER_MAX, settings.users.len()),
             strangers: Rate::new(MESSAGES_PER_SENDER_MAX, STRANGERS_MAX),
             notices: Rate::new(1, NOTICES_MAX),
-            vote_secret: None,
+            voters: None,
             recent: watch::Sender::default(),
             warnings: Rate::new(1, WARNINGS_MAX),
             paused_until: watch::Sender::new(Instant::now()),

@@ -59,6 +59,11 @@ impl Endpoint {
             .inspect_err(|it| channel.warn(&format!("rejected a request: {}", it.detail)))
     }
 
+    /// Fails as a message to this channel would, unless it is running.
+    pub fn check(&self, name: &str) -> Result<(), Problem> {
+        self.find(name).map(drop)
+    }
+
     /// Makes senders retry until the channels have started again.
     pub fn suspend(&self) {
         self.channels.send_replace(None);
@@ -71,9 +76,12 @@ impl Endpoint {
 
     fn find(&self, name: &str) -> Result<Arc<Channel>, Problem> {
         let channels = self.channels.borrow();
-        let channels = channels
-            .as_ref()
-            .ok_or_else(|| Problem::of(Code::ServiceUnavailable))?;
+        let channels = channels.as_ref().ok_or_else(|| {
+            Problem::new(
+                Code::ServiceUnavailable,
+                "the gateway is starting, lacks a secret, or has another version of the project file; its log states which",
+            )
+        })?;
         let found = channels.iter().find(|it| it.name.as_str() == name).cloned();
         found.ok_or_else(|| {
             Problem::new(

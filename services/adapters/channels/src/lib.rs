@@ -26,7 +26,9 @@ mod text;
 mod thread;
 mod votes;
 
-pub use self::{channel::Channel, cursors::Cursors, endpoint::Endpoint, running::Running};
+pub use self::{
+    channel::Channel, cursors::Cursors, endpoint::Endpoint, running::Running, votes::Voters,
+};
 
 pub const REQUEST_BYTES_MAX: usize = 1024 * 1024;
 

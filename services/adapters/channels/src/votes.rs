@@ -1,30 +1,75 @@
 //! Passes clicks in Slack to intake, which decides whether they are votes.
 
+use std::{collections::BTreeMap, sync::Arc};
+
+use auth::{
+    seal::Seal,
+    slack::{RELAYED, RelayedClick},
+};
 use axum::http::header::CONTENT_TYPE;
-use contracts::problem::{Code, Problem};
+use contracts::{
+    ids::PrincipalId,
+    problem::{Code, Problem},
+};
+use host::clock::{Ambient as _, System};
+use serde_json::Value;
 use url::form_urlencoded;
 
 use crate::{
     channel::{Channel, REQUEST_TIMEOUT},
     providers::unix_seconds,
+    settings::Settings,
 };
 
+/// Lets the users of a project's channels vote, without the operator's Slack file.
+pub struct Voters {
+    /// The session key.
+    seal: Arc<Seal>,
+    /// An app sends all its clicks to one channel, so each channel needs the links of all.
+    users: BTreeMap<String, PrincipalId>,
+}
+
+impl Voters {
+    pub fn new<'a>(seal: Arc<Seal>, channels: impl IntoIterator<Item = &'a Settings>) -> Arc<Self> {
+        let with_approvals = channels.into_iter().filter(|it| it.approvals.is_some());
+        let users = with_approvals.flat_map(|it| it.users.clone()).collect();
+        Arc::new(Self { seal, users })
+    }
+}
+
 impl Channel {
-    /// Signs clicks with a secret that only intake shares, instead of the app's own.
     #[must_use]
-    pub fn with_vote_secret(mut self, secret: Option<String>) -> Self {
-        self.vote_secret = secret;
+    pub fn with_voters(mut self, voters: Option<Arc<Voters>>) -> Self {
+        self.voters = voters.filter(|_voters| self.settings.approvals.is_some());
         self
+    }
+
+    fn statement(&self, payload: &str, body: &str) -> Option<String> {
+        let voters = self.voters.as_ref()?;
+        let payload: Value = serde_json::from_str(payload).unwrap_or_default();
+        let sender = payload.pointer("/user/id").and_then(Value::as_str);
+        let click = RelayedClick {
+            workspace: self.api.workspace.clone(),
+            voter: sender.and_then(|it| voters.users.get(it)).cloned(),
+            // Slack receives the replies to clicks on a subdomain of its API.
+            response_origin: self
+                .settings
+                .api_url
+                .replace("https://slack", "https://hooks.slack"),
+        };
+        click.seal(
+            &voters.seal,
+            body.as_bytes(),
+            unix_seconds(),
+            System.random_bytes(),
+        )
     }
 
     pub(crate) async fn relay_click(&self, payload: &str) -> Result<(), Problem> {
         let body = form_urlencoded::Serializer::new(String::new())
             .append_pair("payload", payload)
             .finish();
-        let secret = self
-            .vote_secret
-            .as_deref()
-            .or(self.settings.secrets().next());
+        let secret = self.settings.secrets().next();
         let mut request = self
             .plane_client
             .post(self.api.console_url(auth::slack::INTERACTIONS_PATH));
@@ -32,6 +77,9 @@ impl Channel {
             auth::slack::sign(secret.unwrap_or_default(), body.as_bytes(), unix_seconds())
         {
             request = request.header(name, value);
+        }
+        if let Some(statement) = self.statement(payload, &body) {
+            request = request.header(RELAYED, statement);
         }
         let request = request
             .header(CONTENT_TYPE, "application/x-www-form-urlencoded")
@@ -41,8 +89,12 @@ impl Channel {
             return Ok(());
         };
         let advice = match error.status().map(|it| it.as_u16()) {
+            Some(401 | 404) if self.voters.is_some() => {
+                ": give intake and the gateway the same session key"
+            }
             Some(401 | 404) => {
-                ": set `approvals`, or use the signing secret of the operator's Slack file as `secret`"
+                ": set `approvals` and run the channel in the gateway, or use the signing secret of the operator's Slack \
+                 file as `secret`"
             }
             Some(_) | None => "",
         };

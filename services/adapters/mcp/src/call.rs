@@ -43,7 +43,7 @@ use crate::{
 
 /// How long a call waits for an approver, a hold or a worker. Some clients time out after five seconds.
 pub const WAIT_S_DEFAULT: u64 = 3;
-pub const WAIT_S_MAX: u64 = 3600;
+pub use edge::http::mcp::WAIT_S_MAX;
 
 /// How long a submission waits for its result, before the call follows the execution's feed instead. A cancellation
 /// takes effect only after this wait.

@@ -12,10 +12,9 @@ use axum::{
 use contracts::{canonical::Digest, time::Timestamp};
 use edge::http::{
     body,
-    mcp::{TokenError, address::PATH},
+    mcp::{TokenError, WAIT_S_MAX, address::PATH},
 };
 use host::clock::{Ambient as _, System};
-use mcp::call::WAIT_S_MAX;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use serde_json::{Value, json};
 use shared_state::StoreError;

@@ -12,7 +12,7 @@ use edge::http::body;
 use reqwest::Url;
 use serde_json::{Value, json};
 
-use super::settings::Settings;
+use super::settings::Replies;
 
 const REPLY_TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -63,8 +63,8 @@ impl Click {
     }
 
     /// Shows a message to the user who clicked, and returns whether Slack accepted it.
-    pub async fn reply(&self, settings: &Settings, summary: &str, detail: &str) -> bool {
-        let origin = settings.response_origin.origin();
+    pub async fn reply(&self, replies: &Replies, summary: &str, detail: &str) -> bool {
+        let origin = replies.origin.origin();
         let Some(url) = self.response_url.clone().filter(|it| it.origin() == origin) else {
             tracing::warn!(
                 "cannot reply to a click in Slack: its URL does not match `responseOrigin`"
@@ -74,7 +74,7 @@ impl Click {
         let text =
             json!({ "type": "plain_text", "text": format!("{summary}: {detail}"), "emoji": false });
         let message = json!({ "response_type": "ephemeral", "replace_original": false, "text": summary, "blocks": [{ "type": "section", "text": text }] });
-        let request = settings
+        let request = replies
             .client
             .post(url)
             .header(CONTENT_TYPE, body::JSON)

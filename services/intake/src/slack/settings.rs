@@ -23,8 +23,6 @@ struct Document {
     response_origin: Option<String>,
     #[serde(default)]
     private: bool,
-    #[serde(default)]
-    relayed: bool,
 }
 
 #[derive(Deserialize)]
@@ -61,11 +59,30 @@ pub struct Settings {
     /// The Slack workspaces and Enterprise organizations from which clicks count.
     pub team_ids: Vec<String>,
     pub users: Users,
-    /// Whether `up` generated the file from a project. Its channels have verified each click, and a name refers to its current user.
-    pub is_relayed: bool,
-    /// The only server that receives replies.
-    pub response_origin: Url,
+    pub replies: Replies,
+}
+
+/// The only server that receives replies.
+#[derive(Clone)]
+pub struct Replies {
+    pub origin: Url,
     pub client: Client,
+}
+
+impl Replies {
+    pub fn new(origin: &str, allow_private: bool) -> anyhow::Result<Self> {
+        let origin = Url::parse(origin).context("invalid `responseOrigin`")?;
+        ensure!(
+            origin.scheme() == "https" || allow_private,
+            "use `https:` in `responseOrigin`; `http:` requires `\"private\": true`"
+        );
+        let options = Options {
+            allow_private,
+            ..Options::default()
+        };
+        let client = options.client(&origin)?;
+        Ok(Self { origin, client })
+    }
 }
 
 impl Settings {
@@ -91,29 +108,18 @@ impl Settings {
             Teams::Several(ids) => ids,
         };
         ensure!(
-            !team_ids.is_empty() || document.relayed,
+            !team_ids.is_empty(),
             "`teamId` is empty: list a Slack workspace, such as `T012AB3CD`"
         );
         let origin = document
             .response_origin
             .as_deref()
             .unwrap_or("https://hooks.slack.com");
-        let response_origin = Url::parse(origin).context("invalid `responseOrigin`")?;
-        ensure!(
-            response_origin.scheme() == "https" || document.private,
-            "use `https:` in `responseOrigin`; `http:` requires `\"private\": true`"
-        );
-        let options = Options {
-            allow_private: document.private,
-            ..Options::default()
-        };
         Ok(Self {
             signing_secret_file,
             team_ids,
+            replies: Replies::new(origin, document.private)?,
             users: document.users,
-            is_relayed: document.relayed,
-            client: options.client(&response_origin)?,
-            response_origin,
         })
     }
 }

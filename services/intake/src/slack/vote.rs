@@ -1,6 +1,5 @@
 //! Casts a click as an ordinary vote of the linked principal.
 
-use auth::principals::Principal;
 use contracts::{
     event::Event,
     problem::{Code, Problem},
@@ -14,10 +13,7 @@ use edge::http::admission::{Caller, Preauthenticated};
 use serde_json::json;
 use tokio::time::Instant;
 
-use super::{
-    click::Click,
-    settings::{Settings, User},
-};
+use super::{click::Click, source::Source};
 use crate::{
     api::dispatch_command, call::Call, execution::commit_on_existing, quota, state::Intake,
 };
@@ -25,11 +21,11 @@ use crate::{
 /// Makes one attempt, with all checks. `is_retry` means that an earlier attempt may have stored the vote.
 pub async fn cast(
     intake: &Intake,
-    settings: &Settings,
+    source: &Source,
     click: &Click,
     is_retry: bool,
 ) -> Result<(), Problem> {
-    let voter = find_voter(intake, settings, click).await?;
+    let voter = source.voter(intake, click).await?;
     let caller =
         Caller::preauthenticated(Preauthenticated(voter)).in_lane(quota::lane(click.operation));
     let admitted = intake.authenticator.admit(&caller).await;
@@ -46,54 +42,6 @@ pub async fn cast(
     };
     let command = vote(&call, click, is_retry);
     call.contain(Some(click.target.execution_id), command).await
-}
-
-async fn find_voter(
-    intake: &Intake,
-    settings: &Settings,
-    click: &Click,
-) -> Result<Principal, Problem> {
-    let user = &click.user;
-    let workspace = &click.target.workspace;
-    let denied = |reason: String| Problem::new(Code::Forbidden, reason);
-    if !settings.is_relayed && !click.teams.iter().any(|it| settings.team_ids.contains(it)) {
-        return Err(denied(format!(
-            "this Slack workspace is not allowed: an operator must add `{}` to `teamId` in the Slack file",
-            click.teams.join("` or `")
-        )));
-    }
-    let (id, name_since) = match settings.users.get(workspace).and_then(|it| it.get(user)) {
-        Some(User::Name(id)) => (id, None),
-        Some(User::ReusedName {
-            principal,
-            name_since,
-        }) => (principal, Some(*name_since)),
-        None => {
-            return Err(denied(format!(
-                "your Slack account `{user}` is not linked to a user in workspace `{workspace}`: contact an operator, or vote in the console"
-            )));
-        }
-    };
-    let found = intake
-        .authenticator
-        .principals()
-        .find_local_confirmed(workspace, id, intake.host.now())
-        .await?;
-    let voter = found.ok_or_else(|| {
-        denied(format!(
-            "the user `{id}` does not exist, was revoked, or has no valid token"
-        ))
-    })?;
-    if !settings.is_relayed && voter.actor.name_since != name_since {
-        let expected = voter.actor.name_since.map_or_else(
-            || json!(id),
-            |it| json!({ "principal": id, "nameSince": it }),
-        );
-        return Err(denied(format!(
-            "the name `{id}` has been reassigned: if it is yours, an operator must link `{user}` to {expected}"
-        )));
-    }
-    Ok(voter)
 }
 
 async fn vote(call: &Call<'_>, click: &Click, is_retry: bool) -> Result<(), Problem> {

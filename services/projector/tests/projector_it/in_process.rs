@@ -180,6 +180,7 @@ pub async fn start(
             ..edge::config::Checkpoints::default()
         },
         notices_file: None,
+        project: None,
         console_url: None,
     };
     let Work { routes, task } = projector::start(Arc::clone(&host), config).await?;

@@ -25,6 +25,10 @@ pub const GRANTS_MAX: usize = 100;
 /// The default time for which earlier tokens remain valid after a rotation.
 pub const OVERLAP_MINUTES_DEFAULT: u32 = 60;
 
+/// An invitation starts with this prefix, and is exchanged for a token at this path.
+pub const INVITATION_PREFIX: &str = "cpi_";
+pub const INVITATIONS_PATH: &str = "/v1/invitations";
+
 /// The start of the ID of a channel's principal, before the channel's name.
 pub const CHANNEL_PREFIX: &str = "channel-";
 

@@ -331,6 +331,34 @@ pub fn rotate(
     ])
 }
 
+/// Replaces a valid token with one that expires at the same time. Returns `None` if there is no such token.
+pub fn exchange_token(
+    history: &PrincipalHistory,
+    earlier: &Digest,
+    hash: Digest,
+    owner: &Actor,
+    now: Timestamp,
+) -> Option<Vec<Event>> {
+    let account = history.changeable(&owner.id).ok()?;
+    if history.has_token(&hash) {
+        return Some(Vec::new());
+    }
+    let token = account
+        .tokens
+        .get(earlier)
+        .filter(|it| it.is_valid_at(now))?;
+    let event = PrincipalTokensChanged {
+        principal_id: owner.id.clone(),
+        issued: vec![StoredToken { hash, ..*token }],
+        updated: Vec::new(),
+        revoked: vec![*earlier],
+        by: Some(owner.clone()),
+        changed_at: now,
+        rules: RULES_VERSION,
+    };
+    Some(vec![event.into()])
+}
+
 /// Revokes an ID, which needs no history if it belongs to an identity provider. Appends nothing if it is already
 /// revoked.
 pub fn revoke(

@@ -22,6 +22,7 @@ pub mod channels;
 pub mod clients;
 mod document;
 mod header;
+pub mod invitations;
 pub(crate) mod principal;
 mod recorded;
 pub mod roster;
@@ -174,6 +175,9 @@ impl Principals {
         }
         if let Some(pass) = self.open_channel_pass(token) {
             return self.admit_channel(&pass, now).await;
+        }
+        if self.open_invitation(token).is_some() {
+            return Err(Unauthenticated::Invitation);
         }
         let is_signed = identity::looks_like_jwt(token);
         let mut roster = self.roster().await?;

@@ -25,6 +25,8 @@ pub enum Purpose {
     ToolCredential,
     ChannelToken,
     GatewayState,
+    RelayedClick,
+    Invitation,
 }
 
 impl Purpose {
@@ -39,6 +41,8 @@ impl Purpose {
             Self::ToolCredential => b"control-plane tool credential 1",
             Self::ChannelToken => b"control-plane channel token 1",
             Self::GatewayState => b"control-plane gateway state 1",
+            Self::RelayedClick => b"control-plane relayed click 1",
+            Self::Invitation => b"control-plane invitation 1",
         }
     }
 }

@@ -13,7 +13,7 @@ use std::{
 use contracts::{
     canonical::decimal,
     ids::{PrincipalId, WorkspaceId},
-    operations::WARNING_HEADER,
+    operations::{WARNING_HEADER, principal::TokenOutput},
     registry::{Kind, OperationName},
 };
 use outbound::{Options, SetupError, Tls};
@@ -87,6 +87,25 @@ impl TokenClient {
         let request = self.http.post(&url).timeout(REQUEST_TIMEOUT);
         let path = self.send(&url, request).await?.json().await;
         path.map_err(|error| invalid_response(&url, error))
+    }
+
+    /// Returns the token. If it is an invitation, uses that up and returns a new token.
+    pub async fn accept_invitation(self) -> Result<String, Failure> {
+        if !self
+            .token
+            .starts_with(contracts::principal::INVITATION_PREFIX)
+        {
+            return Ok(self.token);
+        }
+        let url = format!(
+            "{}{}",
+            self.commands_url,
+            contracts::principal::INVITATIONS_PATH
+        );
+        let input = serde_json::json!({ "invitation": self.token });
+        let request = self.http.post(&url).json(&input).timeout(REQUEST_TIMEOUT);
+        let output = self.send(&url, request).await?.json::<TokenOutput>().await;
+        Ok(output.map_err(|error| invalid_response(&url, error))?.token)
     }
 
     /// Looks up the token's principal and returns a client for it.

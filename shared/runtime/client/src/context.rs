@@ -28,10 +28,6 @@ pub const CREDENTIALS: &str = "credentials.json";
 
 pub const PROJECT_FILE: &str = "controlplane.yaml";
 
-/// The variables with the project file of a gateway or a runner, and with its workspace.
-pub const PROJECT_VARIABLE: &str = "CONTROL_PLANE_PROJECT";
-pub const WORKSPACE_VARIABLE: &str = "CONTROL_PLANE_WORKSPACE";
-
 /// The identity that `controlplane mcp` uses by default.
 pub const DESKTOP_AGENT: &str = "desktop-agent";
 

@@ -76,7 +76,28 @@ pub struct Config {
     pub checkpoints: Checkpoints,
     /// The path of the notifier's destinations file.
     pub notices_file: Option<PathBuf>,
+    /// The project whose notifications the notifier sends.
+    pub project: Option<ProjectLocation>,
     pub console_url: Option<String>,
+}
+
+/// This host's copy of a project file, and the workspace to which the project is applied.
+#[derive(Debug, Clone)]
+pub struct ProjectLocation {
+    pub file: PathBuf,
+    pub workspace: contracts::ids::WorkspaceId,
+}
+
+impl ProjectLocation {
+    /// The CLI reads these variables too, so one without the other is not an error.
+    fn from_env() -> Result<Option<Self>, ConfigError> {
+        let Some(file) = var(names::PROJECT).map(PathBuf::from) else {
+            return Ok(None);
+        };
+        let expected = "use the name of a workspace";
+        let workspace = parse_var(names::WORKSPACE, expected, |text| text.parse().ok())?;
+        Ok(workspace.map(|workspace| Self { file, workspace }))
+    }
 }
 
 /// The settings for signing log checkpoints.
@@ -184,6 +205,9 @@ pub mod names {
     pub const CHECKPOINT_NAME: &str = "CONTROL_PLANE_CHECKPOINT_NAME";
     /// A file that lists the notifier's destinations, in the format of `schemas/configuration/notices.json`.
     pub const NOTICES_FILE: &str = "CONTROL_PLANE_NOTICES_FILE";
+    /// This host's copy of a project file, and its workspace.
+    pub const PROJECT: &str = "CONTROL_PLANE_PROJECT";
+    pub const WORKSPACE: &str = "CONTROL_PLANE_WORKSPACE";
     /// The public URL of the console, used for links in notifications.
     pub const CONSOLE_URL: &str = "CONTROL_PLANE_CONSOLE_URL";
     /// The storage reads these two itself, because commands use them too.
@@ -293,6 +317,7 @@ impl Config {
                 name: var(names::CHECKPOINT_NAME).unwrap_or(Checkpoints::default().name),
             },
             notices_file: var(names::NOTICES_FILE).map(PathBuf::from),
+            project: ProjectLocation::from_env()?,
             console_url: var(names::CONSOLE_URL),
         })
     }

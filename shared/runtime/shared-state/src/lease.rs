@@ -25,10 +25,15 @@ pub struct Lease {
 }
 
 impl Lease {
-    pub async fn acquire(broker: Broker, key: String, turn: Turn) -> Result<Lock, StoreError> {
+    pub async fn acquire(
+        broker: Broker,
+        key: String,
+        holder: Option<String>,
+        turn: Turn,
+    ) -> Result<Lock, StoreError> {
         let mut changes = broker.entries.changes(&key).await?;
         let lease = Self {
-            holder: broker.entries.unique_id(),
+            holder: holder.unwrap_or_else(|| broker.entries.unique_id()),
             broker,
             key,
         };

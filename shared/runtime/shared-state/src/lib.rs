@@ -170,10 +170,15 @@ impl Store {
 
     /// Waits until no other task of any replica holds this lock. The lock of a process that dies is released.
     pub async fn lock(&self, key: &str) -> Result<Lock, StoreError> {
+        self.lock_as(key, None).await
+    }
+
+    /// Like [`Self::lock`]. A process that restarts with the same `holder` need not wait for its earlier lock to expire.
+    pub async fn lock_as(&self, key: &str, holder: Option<String>) -> Result<Lock, StoreError> {
         let turn = self.queues.turn(key).await;
         let key = format!("{key}{}", lock::SUFFIX);
         match &*self.place {
-            Place::Broker(broker) => Lease::acquire(Broker::clone(broker), key, turn).await,
+            Place::Broker(broker) => Lease::acquire(Broker::clone(broker), key, holder, turn).await,
             Place::Directory(directory) => directory.lock(&key, turn).await,
         }
     }

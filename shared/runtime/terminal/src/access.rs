@@ -24,7 +24,7 @@ const IDENTITY_NAME: &str = "me";
     reason = "the fields are named after their flags"
 )]
 pub struct Access {
-    /// File that contains the token; if omitted, the token is read from standard input
+    /// File that contains the token or invitation; if omitted, it is read from standard input
     #[arg(long, value_name = "FILE", requires = "url")]
     token_file: Option<PathBuf>,
     /// CA certificates (PEM) used to verify the server; defaults to the system's trusted CAs
@@ -64,6 +64,9 @@ impl Access {
             checkpoint_key: None,
             keys: None,
         };
+        let token = Api::token_client(&context, &token)?
+            .accept_invitation()
+            .await?;
         let me = Api::token_client(&context, &token)?
             .current_principal()
             .await?;
@@ -87,7 +90,7 @@ fn read_token(file: Option<&Path>) -> Result<String, Failure> {
         fs::read_to_string(file)
             .map_err(|error| Failure::Usage(format!("cannot read `{}`: {error}", file.display())))?
     } else if stdin().is_terminal() {
-        eprint!("paste the token, then press Enter: ");
+        eprint!("paste the token or invitation, then press Enter: ");
         let mut line = String::new();
         stdin()
             .read_line(&mut line)

@@ -2261,7 +2261,7 @@ export interface HealthGetInput {
     /** The minimum log position that the response must reflect. */
     atLeast?: string;
 }
-export type ToolState = "starting" | "running" | "differs" | "failed" | "not_installed";
+export type ToolState = "starting" | "running" | "standby" | "differs" | "failed" | "not_installed";
 export interface ToolStatus {
     /** Why the tool is not running, or would not start again. */
     reason?: string;
@@ -3324,6 +3324,8 @@ export type Role = "viewer" | "submitter" | "agent" | "agent-host" | "planner" |
 export interface PrincipalAddInput {
     /** Individual grants, such as `act-as`, or custom ones that only policies use, such as `team.finance`. */
     grants?: string[];
+    /** Whether to return an invitation instead of the token. It has no effect if intake has no session key. */
+    invite?: boolean;
     /** The time from which the token is rejected. Defaults to the end of the caller's access, and cannot be later. */
     notAfter?: string;
     principalId: string;
@@ -3356,6 +3358,8 @@ export interface PrincipalSummary {
     version?: string;
 }
 export interface PrincipalAddOutput {
+    /** Set if `token` is an invitation, which its recipient can exchange for a token once, before this time. */
+    invitationExpiresAt?: string;
     /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
     position?: string;
     principal: PrincipalSummary;
@@ -3470,6 +3474,8 @@ export interface PrincipalRevokeOutput {
  * reference contract.
  */
 export interface PrincipalRotateInput {
+    /** Whether to return an invitation instead of the token. It has no effect if intake has no session key. */
+    invite?: boolean;
     /** The time from which the new token is rejected. Defaults to the latest expiry of the earlier tokens. */
     notAfter?: string;
     /** How long earlier tokens remain valid. Defaults to 60. Use 0 to revoke them immediately. */
@@ -3477,6 +3483,8 @@ export interface PrincipalRotateInput {
     principalId: string;
 }
 export interface PrincipalRotateOutput {
+    /** Set if `token` is an invitation, which its recipient can exchange for a token once, before this time. */
+    invitationExpiresAt?: string;
     /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
     position?: string;
     principal: PrincipalSummary;

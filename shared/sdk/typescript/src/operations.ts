@@ -2507,7 +2507,7 @@ export interface HealthGetInput {
   atLeast?: string;
 }
 
-export type ToolState = "starting" | "running" | "differs" | "failed" | "not_installed";
+export type ToolState = "starting" | "running" | "standby" | "differs" | "failed" | "not_installed";
 
 export interface ToolStatus {
   /** Why the tool is not running, or would not start again. */
@@ -3675,6 +3675,8 @@ export type Role =
 export interface PrincipalAddInput {
   /** Individual grants, such as `act-as`, or custom ones that only policies use, such as `team.finance`. */
   grants?: string[];
+  /** Whether to return an invitation instead of the token. It has no effect if intake has no session key. */
+  invite?: boolean;
   /** The time from which the token is rejected. Defaults to the end of the caller's access, and cannot be later. */
   notAfter?: string;
   principalId: string;
@@ -3711,6 +3713,8 @@ export interface PrincipalSummary {
 }
 
 export interface PrincipalAddOutput {
+  /** Set if `token` is an invitation, which its recipient can exchange for a token once, before this time. */
+  invitationExpiresAt?: string;
   /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
   position?: string;
   principal: PrincipalSummary;
@@ -3838,6 +3842,8 @@ export interface PrincipalRevokeOutput {
  * reference contract.
  */
 export interface PrincipalRotateInput {
+  /** Whether to return an invitation instead of the token. It has no effect if intake has no session key. */
+  invite?: boolean;
   /** The time from which the new token is rejected. Defaults to the latest expiry of the earlier tokens. */
   notAfter?: string;
   /** How long earlier tokens remain valid. Defaults to 60. Use 0 to revoke them immediately. */
@@ -3846,6 +3852,8 @@ export interface PrincipalRotateInput {
 }
 
 export interface PrincipalRotateOutput {
+  /** Set if `token` is an invitation, which its recipient can exchange for a token once, before this time. */
+  invitationExpiresAt?: string;
   /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
   position?: string;
   principal: PrincipalSummary;

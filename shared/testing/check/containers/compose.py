@@ -35,6 +35,9 @@ class Compose:
         expect(keys[0] == keys[1], "setup.sh has replaced a secret")
         shutil.copytree(self.site.public_tls, self.root / "tls", dirs_exist_ok=True)
         shutil.copytree(self.site.project, self.root / "project", dirs_exist_ok=True)
+        (self.root / "project/secrets").mkdir()
+        for name, content in self.site.secret_files.items():
+            (self.root / "project/secrets" / name).write_bytes(content)
         (self.root / "secrets/gateway.env").write_text(f"CHAT_SECRET={notes_project.CHAT_SECRET}\n")
         model = json.loads(self.site.run(self.program, "--project-directory", self.root, "config", "--format=json"))
         self.services: Json = model["services"]

@@ -33,6 +33,7 @@ VALUES = {
     "storage": {"location": f"s3://backups/log?endpoint=https://{STORAGE}", "credentialsSecret": "bucket"},
     "gateway": {"url": URL, "secret": "channels"},
     "project": {"image": PROJECT_IMAGE},
+    "notices": {"filesSecret": "files", "filesDirectory": "secrets"},
     "route": {"enabled": True, "hostnames": [PUBLIC], "parentRefs": [{"name": "public"}]},
 }
 
@@ -104,6 +105,7 @@ class Kubernetes:
             self.files[f"Secret/{name}"] = {it.name: it.read_bytes() for it in directory.iterdir()}
         self.files["Secret/bucket"] = {"credentials": self.site.start_bucket().encode()}
         self.files["Secret/channels"] = {"CHAT_SECRET": notes_project.CHAT_SECRET.encode()}
+        self.files["Secret/files"] = self.site.secret_files
         for found in self.of_kind("Secret", "ConfigMap"):
             decode = base64.b64decode if found["kind"] == "Secret" else str.encode
             name = f"{found['kind']}/{found['metadata']['name']}"

@@ -7,6 +7,7 @@ import ssl
 import subprocess
 import threading
 import time
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 
 import bucket
@@ -22,6 +23,15 @@ URL = f"https://{PUBLIC}"
 STORAGE = "s3.example.com"
 BROKERS = "*.control-plane-broker.default.svc"
 PLACES_MAX = 24
+
+
+class Webhook(BaseHTTPRequestHandler):
+    """Accepts notifications."""
+
+    def do_POST(self) -> None:
+        self.rfile.read(int(self.headers["Content-Length"]))
+        self.send_response_only(200)
+        self.end_headers()
 
 
 class Site:
@@ -47,6 +57,13 @@ class Site:
         for name, text in notes_project.FILES.items():
             if name.startswith("project/"):
                 (scratch / name).write_text(text)
+        webhook = ThreadingHTTPServer((self.address, 0), Webhook)
+        threading.Thread(target=webhook.serve_forever, daemon=True).start()
+        # The files that are not part of the project, and that each package provides in its own way.
+        self.secret_files = {"approvers.url": f"http://{self.address}:{webhook.server_port}".encode()}
+        approvers = {"kind": "slack", "urlFile": "./secrets/approvers.url", "private": True}
+        file = notes_project.PROJECT | {"notifications": {"approvers": approvers}}
+        (self.project / "controlplane.yaml").write_text(json.dumps(file))
         self.run("controlplane", "check", "--project", "project/controlplane.yaml")
 
     def run(self, *words: str | Path) -> str:
@@ -88,7 +105,7 @@ class Site:
                  "--yes")  # fmt: skip
 
     def use(self) -> None:
-        """Signs in by URL, calls a tool with a personal account, and sends a chat message."""
+        """Signs in by URL, calls a tool with a personal account, and sends a chat message and a notification."""
         self.ingress = notes_project.Ingress(PUBLIC, self.address, ssl.create_default_context(cafile=self.authority))
         self.token = json.loads(self.run("controlplane", "--json", "user", "add", "ann", "--role=submitter"))["token"]
         self.sign_in = self.ingress.sign_in(self.token, self.ingress)
@@ -96,6 +113,9 @@ class Site:
         for _ in range(4):
             self.ingress.read_notes(self.sign_in)
         self.ingress.send_event("before")
+        status = json.loads(self.run("controlplane", "--json", "status"))
+        expect(not status["channels"] + status["notifications"], "a part of the file is not running", str(status))
+        self.run("controlplane", "notice", "test", "approvers")
 
     def use_again(self) -> None:
         self.ingress.read_notes(self.ingress.refresh(self.sign_in))

@@ -172,7 +172,7 @@ class Services(Deployment):
         )  # fmt: skip
         self.configure()
         for number in range(REPLICAS):
-            self.spawn(f"runner-{number}", ["controlplane", "service", "runner"], "serving")
+            until(partial(contains, self.scratch / f"runner-{number}.log", "serving"), "the runner to be ready")
             log = self.scratch / f"gateway-{number}.log"
             until(partial(contains, log, "/channels/chat"), "the gateway to run the channel")
 
@@ -259,9 +259,17 @@ class Services(Deployment):
         (policy / "bundle.json").write_text(json.dumps(settings))
         self.command("policy", "activate", str(policy))
         self.command("hook", "install", "--publisher", "platform")
+        self.start_runners()
         expect(not self.edit(RULES), "one administrator lowered a risk")
         self.run(*self.apply(), "--context", self.context("second"))
         shutil.copytree(self.checkout, self.root, dirs_exist_ok=True)
+
+    def start_runners(self) -> None:
+        """`apply` records the directory that they report."""
+        shutil.copytree(self.checkout, self.root, dirs_exist_ok=True)
+        for number in range(REPLICAS):
+            self.spawn(f"runner-{number}", ["controlplane", "service", "runner"], "the runner follows")
+        until(lambda: len(self.command("status")["runners"] or []) == REPLICAS, "the runners to check in")
 
     def apply(self) -> list[str]:
         return ["controlplane", "apply", "--yes", "--key", self.key, f"--project={self.checkout}/controlplane.yaml"]

@@ -293,6 +293,7 @@ fn config() -> Config {
         archive: edge::config::archive::Archive::default(),
         checkpoints: edge::config::Checkpoints::default(),
         notices_file: None,
+        project: None,
         console_url: None,
     }
 }

@@ -8,7 +8,7 @@ use std::{
 };
 
 use auth::principals::channels::ChannelPass;
-use channels::{Channel, Cursors, Endpoint, Running, settings};
+use channels::{Channel, Cursors, Endpoint, Running, Voters, settings};
 use client::{
     api::Api,
     context::Context,
@@ -235,9 +235,15 @@ impl AppliedChannels {
             )));
         };
         let mut channels = Vec::new();
-        for (name, settings) in project.channels()? {
+        let resolved = project.channels()?;
+        let voters = match tokens {
+            Tokens::SessionKey(key) => Some(Voters::new(key.shared(), resolved.values())),
+            Tokens::Files => None,
+        };
+        for (name, settings) in resolved {
             let token = tokens.of(&name, project, context)?;
-            channels.push(Channel::new(name, settings, context, &token, self.screen)?);
+            let channel = Channel::new(name, settings, context, &token, self.screen)?;
+            channels.push(channel.with_voters(voters.clone()));
         }
         let endpoint = (&self.endpoint, url.as_str());
         let worker = self.worker.clone();

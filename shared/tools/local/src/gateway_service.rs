@@ -15,7 +15,7 @@ use edge::{
     },
     serve::write_address_file,
 };
-use gateway::{agents, channel_route, oauth, session_key::SessionKey};
+use gateway::{channel_route, oauth, session_key::SessionKey};
 use serde_json::{Value, json};
 use shared_state::{Scope, Store};
 use terminal::screen::Screen;
@@ -63,7 +63,7 @@ pub async fn run(
     }
     let oauth = oauth::Server::open(Arc::clone(&key), &store, api, address)?;
     let endpoint = Endpoint::default();
-    let routes = agents::routes(oauth, stop.clone())
+    let routes = crate::agent_routes::routes(oauth, stop.clone())
         .merge(channel_route::to(&endpoint))
         .merge(probes(store.clone()));
     let listener = listen(&settings).await?;

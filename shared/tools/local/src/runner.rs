@@ -94,14 +94,24 @@ pub async fn connect(login: &WorkerLogin) -> Result<Worker, Failure> {
 /// Runs until `stop`, and then lets the running calls finish.
 pub async fn run(settings: Settings, worker: Worker, screen: Screen, stop: &Stop) {
     let copy = ProjectCopy::open(&settings).await;
+    let id = Digest::from_bytes(System.random_bytes());
+    // No two runners have the same state file, so it identifies this one after a restart.
+    let state = settings
+        .state
+        .as_ref()
+        .and_then(|it| std::path::absolute(it).ok());
+    let lasting_id =
+        state.map(|it| contracts::facts::facts_digest(&(host_name(), it.to_string_lossy())));
+    let workspace = settings.login.workspace.as_str();
     let shared = Arc::new(Shared {
+        placement: bridge::placement::Placement::new(&worker, workspace, lasting_id.unwrap_or(id)),
         settings,
         worker,
         screen,
         changed: Notify::new(),
     });
     let mut runner = Runner {
-        id: Digest::from_bytes(System.random_bytes()),
+        id,
         host: host_name(),
         tools: Tools::new(Arc::clone(&shared)),
         shared,

@@ -285,7 +285,7 @@ async fn start_services(
             passwords: passwords.as_ref(),
             has_principal_users,
             notices: notices.as_deref(),
-            slack: project::approvals::prepare(directory, &settings)?.as_deref(),
+            slack: settings.slack.as_deref(),
             extra_instances: args.extra_instances,
             erase_at: settings.erase_at.as_deref(),
             erasure,

@@ -3,7 +3,7 @@
 use std::{ffi::OsString, fs, path::PathBuf};
 
 use client::{
-    context::{Context, NatsTls, WORKSPACE_VARIABLE, absolute},
+    context::{Context, NatsTls, absolute},
     failure::Failure,
 };
 use contracts::ids::WorkspaceId;
@@ -74,7 +74,7 @@ impl WorkerLogin {
             (names::NATS_URL, Some(OsString::from(&self.url))),
             (names::NATS_USER, Some(OsString::from(&self.user))),
             (
-                WORKSPACE_VARIABLE,
+                names::WORKSPACE,
                 Some(OsString::from(self.workspace.as_str())),
             ),
             (names::NATS_PASSWORD_FILE, file(&self.password_file)),

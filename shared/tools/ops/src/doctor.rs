@@ -13,7 +13,7 @@
 //! * [`agents`]: agents that can reach the work of others
 //! * [`publishers`]: whether installed skills are still trusted; [`trial`]: whether trial mode is on
 //! * [`workers`]: whether a worker is connected for each skill; [`runners`]: why a project's tool is not running
-//! * [`notices`]: whether notifications reach their destinations
+//! * [`notices`]: whether notifications reach their destinations; [`channels`]: whether a project's channels run
 //! * [`incidents`]: open incidents; [`restore`]: an unreviewed restore
 
 pub mod access;
@@ -22,6 +22,7 @@ pub mod agents;
 pub mod backup;
 pub mod broker;
 pub mod certificates;
+pub mod channels;
 pub mod checkpoints;
 pub mod clocks;
 pub mod disk;

@@ -6,6 +6,7 @@
 //! * [`work`]: what the workspace lacks; `grants`: whether the caller may do all of that
 //! * `schedules`: who owns each schedule
 
+mod destinations;
 mod grants;
 mod schedules;
 pub mod work;
@@ -16,7 +17,7 @@ use client::{api::Api, calls, failure::Failure};
 use contracts::{
     ids::PrincipalId,
     manifest::SkillManifest,
-    operations::principal::{ChangeInput, TokenOutput},
+    operations::principal::{AddInput, ChangeInput, TokenOutput},
     position::Positions,
     principal::PrincipalSource,
     problem::Code,
@@ -38,6 +39,9 @@ pub trait Host {
 
     /// Receives the token of a new principal, which cannot be retrieved later, or `None` for a revoked one.
     fn save_token(&self, id: &PrincipalId, token: Option<&str>) -> Result<(), Failure>;
+
+    /// Whether a person gets an invitation, because their token must not be stored here.
+    fn invites_people(&self) -> bool;
 
     /// Replaces the roles of someone in the principals file.
     fn set_roles(&self, id: &PrincipalId, roles: &BTreeSet<Role>) -> Result<(), Failure>;
@@ -102,7 +106,9 @@ impl<H: Host> Applier<'_, H> {
         if self.changes_access() {
             calls::wait_for_principals().await;
         }
-        self.set_schedules(&work, &schedules).await
+        self.set_schedules(&work, &schedules).await?;
+        self.refresh_destinations().await;
+        Ok(())
     }
 
     /// Returns whether someone's permissions change. A new principal's token works at once.
@@ -259,7 +265,15 @@ impl<H: Host> Applier<'_, H> {
                     ));
                 }
                 None => {
-                    let input = json!({ "principalId": id, "type": account.kind, "roles": account.roles, "grants": grants });
+                    let is_person = account.kind == contracts::facts::ActorType::User;
+                    let input = AddInput {
+                        principal_id: id.clone(),
+                        kind: account.kind,
+                        roles: Some(account.roles.iter().copied().collect()),
+                        grants: Some(grants.into_iter().collect()),
+                        not_after: None,
+                        invite: (is_person && self.host.invites_people()).then_some(true),
+                    };
                     let output: TokenOutput =
                         self.admin.call(OperationName::PrincipalAdd, &input).await?;
                     self.host.save_token(id, Some(&output.token))?;

@@ -4,7 +4,6 @@ pub(crate) mod commands;
 
 use std::{collections::BTreeMap, path::Path};
 
-use bridge::file::Setting;
 use channels::{
     reply,
     settings::{self, Invalid, Settings},
@@ -51,11 +50,6 @@ pub fn resolve(channels: &Channels, root: &Path) -> Result<Channels, Problem> {
 pub fn with_approvals(channels: &Channels) -> impl Iterator<Item = (DestinationName, &Settings)> {
     let wanted = channels.iter().filter(|it| it.1.approvals.is_some());
     wanted.filter_map(|(name, it)| Some((settings::principal(name).as_str().parse().ok()?, it)))
-}
-
-/// Returns a reference to the channel's token, for the notifier.
-pub fn token_reference(channel: &Settings, root: &Path) -> Result<Setting, String> {
-    variables::reference(&channel.token, root)
 }
 
 /// Adds the tool for replies, and the notifications for `approvals`.

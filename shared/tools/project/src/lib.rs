@@ -6,7 +6,7 @@
 //! * [`lock`]: the pinned tools; [`loaded`]: both files together
 //! * [`tools`]: from a tool's entry to its manifests and its server
 //! * `rules`: the policies of the file, which the crate `rules` compiles; [`people`]: users, agents and teams
-//! * [`channels`]: what channels add to a project
+//! * [`channels`]: what channels add to a project; [`notifications`]: its destinations
 //! * [`workspace`]: the current state of a workspace; [`record`]: what the file manages in it
 //! * [`plan`]: the wanted state; [`changes`]: how it differs; [`report`]: what it decides for each tool
 //! * [`apply`]: makes the changes; [`suggest`]: proposes rules from past approvals
@@ -24,6 +24,7 @@ pub mod export;
 pub mod file;
 pub mod loaded;
 pub mod lock;
+pub mod notifications;
 pub mod people;
 pub mod places;
 pub mod plan;

@@ -232,6 +232,16 @@ await story({
     await button(ann, 'Sign in').click();
     await ann.locator(`a[href^="/executions/${before.executionId}"]`).first().waitFor();
 
+    const invited = { principalId: 'invited', type: 'user', roles: ['approver'], invite: true };
+    const { token: invitation } = await call(tokens.admin, 'principal.add', invited);
+    const newcomer = await open(undefined, '/approvals');
+    await newcomer.getByLabel('Access token').fill(invitation);
+    await button(newcomer, 'Sign in').click();
+    await call(await newcomer.locator('.invitation code').textContent(), 'approval.list');
+    await checkPage('invitation', newcomer);
+    await button(newcomer, 'Continue').click();
+    await newcomer.waitForURL(/\/approvals/);
+
     await page.getByRole('link', { name: 'Rules' }).click();
     await page.getByRole('link', { name: 'Advanced: edit Cedar' }).click();
     await button(page, 'Settings').click();

@@ -5,6 +5,7 @@ import type { SignInOptions } from '../api/types';
 import { expectSignIn, inWorkspace, requestedWorkspace } from '../api/workspace';
 import { Logo } from '../parts/shell';
 import { useLocation } from '../router';
+import { AcceptedInvitation, acceptInvitation, isInvitation } from './invitation';
 
 /** Restricts the redirect after sign-in to pages of this console. */
 function nextPage(url: URL): string {
@@ -27,6 +28,7 @@ export function SignIn() {
   const [token, setToken] = useState('');
   const [errorText, setErrorText] = useState(SIGN_IN_ERRORS[url.searchParams.get('trouble') ?? ''] ?? '');
   const [isBusy, setBusy] = useState(false);
+  const [accepted, setAccepted] = useState<Awaited<ReturnType<typeof acceptInvitation>>>();
   const [options, setOptions] = useState<SignInOptions>();
 
   const signIn = async (credential: { token: string } | { code: string }) => {
@@ -45,6 +47,13 @@ export function SignIn() {
       );
       setBusy(false);
     }
+  };
+
+  const accept = async (invitation: string) => {
+    setBusy(true);
+    setErrorText('');
+    await acceptInvitation(invitation).then(setAccepted, (error) => setErrorText(errorMessage(error)));
+    setBusy(false);
   };
 
   useEffect(() => {
@@ -73,12 +82,16 @@ export function SignIn() {
       <form
         onSubmit={(event) => {
           event.preventDefault();
-          if (!isBusy && token.trim()) signIn({ token: token.trim() });
+          const text = token.trim();
+          if (isBusy || !text) return;
+          if (isInvitation(text)) accept(text);
+          else signIn({ token: text });
         }}
       >
         <label for="token">Access token</label>
         <p id="token-hint" class="quiet">
-          Paste the long code that your administrator sent you. Keep it private, like a password.
+          Paste your token, or the invitation that your administrator sent you. Keep it private, like a
+          password.
         </p>
         <input
           id="token"
@@ -96,7 +109,8 @@ export function SignIn() {
       <details class="sign-in-help">
         <summary>Need help signing in?</summary>
         <p>
-          <b>First time here?</b> Ask your administrator to add you as a user. They will send you a token.
+          <b>First time here?</b> Ask your administrator to add you as a user. They will send you an
+          invitation or a token.
         </p>
         <p>
           <b>Lost your token?</b> Your administrator can issue a new one.
@@ -109,6 +123,15 @@ export function SignIn() {
       </details>
     </>
   );
+  if (accepted) {
+    const proceed = () => signIn({ token: accepted.token });
+    return (
+      <main class="sign-in">
+        <AcceptedInvitation accepted={accepted} errorText={errorText} proceed={proceed} />
+        <Illustration />
+      </main>
+    );
+  }
   return (
     <main class="sign-in">
       <section>

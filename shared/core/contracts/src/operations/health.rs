@@ -67,6 +67,8 @@ message! {
 pub enum ToolState {
     Starting,
     Running,
+    /// The MCP server is ready, but another runner has its sessions, and receives its calls.
+    Standby,
     /// The runner's copy of the project is not the applied one.
     Differs,
     /// The tool cannot start. The runner keeps trying.
@@ -93,11 +95,13 @@ impl ToolStatus {
     /// Returns `None` if there is nothing to explain.
     pub fn describe(&self, name: &SkillKey) -> Option<String> {
         let reason = self.reason.as_ref()?;
-        Some(if self.state == ToolState::Running {
-            format!("`{name}` is running, but {reason}")
-        } else {
-            format!("`{name}` is not running: {reason}")
-        })
+        Some(
+            if matches!(self.state, ToolState::Running | ToolState::Standby) {
+                format!("`{name}` is running, but {reason}")
+            } else {
+                format!("`{name}` is not running: {reason}")
+            },
+        )
     }
 }
 

@@ -32,6 +32,8 @@ message! {
         grants: Vec<String>,
         /// The time from which the token is rejected. Defaults to the end of the caller's access, and cannot be later.
         not_after: Timestamp,
+        /// Whether to return an invitation instead of the token. It has no effect if intake has no session key.
+        invite: bool,
     }
 
     /// `controlPlane.principal.rotate`: Issues a new token. Earlier tokens expire after an overlap period. Not in
@@ -44,6 +46,8 @@ message! {
         overlap_minutes: u32,
         /// The time from which the new token is rejected. Defaults to the latest expiry of the earlier tokens.
         not_after: Timestamp,
+        /// Whether to return an invitation instead of the token. It has no effect if intake has no session key.
+        invite: bool,
     }
 
     output TokenOutput {
@@ -51,6 +55,8 @@ message! {
         /// The bearer token. It is not stored, and cannot be retrieved again.
         token: String,
     }, optional {
+        /// Set if `token` is an invitation, which its recipient can exchange for a token once, before this time.
+        invitation_expires_at: Timestamp,
         position: Positions,
     }
 

@@ -38,6 +38,10 @@ pub enum Unauthenticated {
     TaskEnded,
     #[error("the user's token has expired, or was replaced or revoked: sign in again")]
     SignInEnded,
+    #[error(
+        "this is an invitation: exchange it for a token with `controlplane login`, or on the console's sign-in page"
+    )]
+    Invitation,
     #[error("cannot check the token, because the event log is unavailable: retry later")]
     LogUnavailable,
     #[error("{0}")]
@@ -54,6 +58,7 @@ impl Unauthenticated {
             | Self::Revoked
             | Self::TaskEnded
             | Self::SignInEnded
+            | Self::Invitation
             | Self::Invalid(_) => true,
         }
     }

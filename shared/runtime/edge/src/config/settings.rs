@@ -202,6 +202,12 @@ pub const ALL: &[Setting] = &[
         "File listing the destinations that notifications can be sent to",
     ),
     for_services(
+        NOTIFIER,
+        names::PROJECT,
+        "This host's copy of a project file, whose `notifications` to send",
+    ),
+    for_services(NOTIFIER, names::WORKSPACE, "The workspace of that project"),
+    for_services(
         &[Service::Intake, Service::Projector, Service::Notifier],
         names::CONSOLE_URL,
         "The public URL, such as `https://control-plane.example.com`",

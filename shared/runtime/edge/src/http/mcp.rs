@@ -14,6 +14,9 @@ use axum::http::{
 use futures::future::{self, BoxFuture};
 use tower_http::cors::{AllowHeaders, AllowOrigin, CorsLayer};
 
+/// The longest time that a client can let a call wait, in seconds.
+pub const WAIT_S_MAX: u64 = 3600;
+
 /// How long browsers cache a preflight response.
 const PREFLIGHT_MAX_AGE: Duration = Duration::from_hours(1);
 

@@ -33,6 +33,7 @@ pub(super) async fn apply_mark(
         Some(RestoreMark::Drill) => {
             tracing::info!("this log is a drill: notifications and PostgreSQL are disabled");
             config.notices_file = None;
+            config.project = None;
             config.postgres_url = None;
         }
         None => {}

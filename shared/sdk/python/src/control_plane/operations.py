@@ -2461,7 +2461,7 @@ class HealthGetInput(TypedDict):
     # The minimum log position that the response must reflect.
     atLeast: NotRequired[str]
 
-ToolState = Literal["starting", "running", "differs", "failed", "not_installed"]
+ToolState = Literal["starting", "running", "standby", "differs", "failed", "not_installed"]
 
 
 class ToolStatus(TypedDict):
@@ -3536,6 +3536,8 @@ class PrincipalAddInput(TypedDict):
 
     # Individual grants, such as `act-as`, or custom ones that only policies use, such as `team.finance`.
     grants: NotRequired[list[str]]
+    # Whether to return an invitation instead of the token. It has no effect if intake has no session key.
+    invite: NotRequired[bool]
     # The time from which the token is rejected. Defaults to the end of the caller's access, and cannot be later.
     notAfter: NotRequired[str]
     principalId: str
@@ -3572,6 +3574,8 @@ class PrincipalSummary(TypedDict):
 
 
 class PrincipalAddOutput(TypedDict):
+    # Set if `token` is an invitation, which its recipient can exchange for a token once, before this time.
+    invitationExpiresAt: NotRequired[str]
     # An opaque log position. Pass it back unchanged; do not parse or compare it.
     position: NotRequired[str]
     principal: PrincipalSummary
@@ -3694,6 +3698,8 @@ class PrincipalRotateInput(TypedDict):
     """`controlPlane.principal.rotate`: Issues a new token. Earlier tokens expire after an overlap period. Not in the
     reference contract."""
 
+    # Whether to return an invitation instead of the token. It has no effect if intake has no session key.
+    invite: NotRequired[bool]
     # The time from which the new token is rejected. Defaults to the latest expiry of the earlier tokens.
     notAfter: NotRequired[str]
     # How long earlier tokens remain valid. Defaults to 60. Use 0 to revoke them immediately.
@@ -3702,6 +3708,8 @@ class PrincipalRotateInput(TypedDict):
 
 
 class PrincipalRotateOutput(TypedDict):
+    # Set if `token` is an invitation, which its recipient can exchange for a token once, before this time.
+    invitationExpiresAt: NotRequired[str]
     # An opaque log position. Pass it back unchanged; do not parse or compare it.
     position: NotRequired[str]
     principal: PrincipalSummary

@@ -24,6 +24,13 @@ pub struct Group {
     findings: Vec<Finding>,
 }
 
+impl Group {
+    fn new(about: &'static str, findings: impl IntoIterator<Item = Finding>) -> Self {
+        let findings = findings.into_iter().collect();
+        Self { about, findings }
+    }
+}
+
 #[derive(Debug, Serialize)]
 pub struct Report {
     wrong: usize,
@@ -39,93 +46,37 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<ExitCode, Failure> {
     let is_reached = broker.is_reachable() || probes.iter().any(addresses::Probe::is_reachable);
     let clocks = clocks::collect_readings(&probes, &broker);
     let mut groups = vec![
-        Group {
-            about: "addresses",
-            findings: addresses::evaluate(&probes),
-        },
-        Group {
-            about: "certificates",
-            findings: certificates::check(&setup).await,
-        },
-        Group {
-            about: "broker",
-            findings: broker::evaluate(&broker),
-        },
+        Group::new("addresses", addresses::evaluate(&probes)),
+        Group::new("certificates", certificates::check(&setup).await),
+        Group::new("broker", broker::evaluate(&broker)),
     ];
     if is_reached {
         groups.extend([
-            Group {
-                about: "permissions",
-                findings: permissions::check(&setup, &broker).await?,
-            },
-            Group {
-                about: "clocks",
-                findings: clocks::evaluate(&clocks),
-            },
-            Group {
-                about: "disk",
-                findings: disk::check(&setup, &broker),
-            },
-            Group {
-                about: "backup",
-                findings: Box::pin(backup::check(&setup, &broker)).await?,
-            },
-            Group {
-                about: "restore",
-                findings: Vec::from_iter(restore::check(&setup).await),
-            },
-            Group {
-                about: "evidence",
-                findings: checkpoints::check(&setup).await.into_iter().collect(),
-            },
-            Group {
-                about: "people",
-                findings: access::check(&setup, &broker, &global.command_prefix()).await?,
-            },
-            Group {
-                about: "agents",
-                findings: ops::doctor::agents::check(&setup).await,
-            },
-            Group {
-                about: "publishers",
-                findings: publishers::check(&setup).await,
-            },
-            Group {
-                about: "policy",
-                findings: ops::doctor::trial::check(&setup)
-                    .await
-                    .into_iter()
-                    .collect(),
-            },
-            Group {
-                about: "workers",
-                findings: workers::check(&setup).await,
-            },
-            Group {
-                about: "drafts",
-                findings: ops::doctor::planners::check(&setup)
-                    .await
-                    .into_iter()
-                    .collect(),
-            },
-            Group {
-                about: "notices",
-                findings: notices::check(&setup).await,
-            },
-            Group {
-                about: "incidents",
-                findings: incidents::check(&setup).await.into_iter().collect(),
-            },
-            Group {
-                about: "erasure",
-                findings: ops::doctor::erasure::check(&setup)
+            Group::new("permissions", permissions::check(&setup, &broker).await?),
+            Group::new("clocks", clocks::evaluate(&clocks)),
+            Group::new("disk", disk::check(&setup, &broker)),
+            Group::new("backup", Box::pin(backup::check(&setup, &broker)).await?),
+            Group::new("restore", restore::check(&setup).await),
+            Group::new("evidence", checkpoints::check(&setup).await),
+            Group::new(
+                "people",
+                access::check(&setup, &broker, &global.command_prefix()).await?,
+            ),
+            Group::new("agents", ops::doctor::agents::check(&setup).await),
+            Group::new("publishers", publishers::check(&setup).await),
+            Group::new("policy", ops::doctor::trial::check(&setup).await),
+            Group::new("workers", workers::check(&setup).await),
+            Group::new("drafts", ops::doctor::planners::check(&setup).await),
+            Group::new("channels", ops::doctor::channels::check(&setup).await),
+            Group::new("notices", notices::check(&setup).await),
+            Group::new("incidents", incidents::check(&setup).await),
+            Group::new(
+                "erasure",
+                ops::doctor::erasure::check(&setup)
                     .await
                     .unwrap_or_default(),
-            },
-            Group {
-                about: "workspaces",
-                findings: unchecked_workspaces(global),
-            },
+            ),
+            Group::new("workspaces", unchecked_workspaces(global)),
         ]);
     }
     Ok(print_report(global.screen(), groups, is_reached))

@@ -69,7 +69,7 @@ pub async fn run(service: Service) -> ExitCode {
         Service::Verifier => serve::run(service, verifier::start).await,
         Service::Executor => serve::run(service, executor::start).await,
         Service::Projector => serve::run(service, projector::start).await,
-        Service::Notifier => serve::run(service, notifier::start).await,
+        Service::Notifier => serve::run(service, local::applied_notifications::start).await,
     }
 }
 

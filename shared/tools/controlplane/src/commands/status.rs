@@ -16,9 +16,9 @@ use local::up::{
     saved_settings::last_generation,
 };
 use ops::doctor::{
-    backup,
+    backup, channels,
     finding::{self, Finding},
-    runners,
+    notices, runners,
 };
 use project::{record::Record, restrictions::IN_EFFECT};
 use serde::{Serialize, de::DeserializeOwned};
@@ -44,6 +44,9 @@ struct Report {
     tools: BTreeMap<SkillKey, Tools>,
     /// Absent if they are unknown, or the caller may not read them.
     runners: Option<Vec<RunnerStatus>>,
+    /// The channels and the destinations that do not work.
+    channels: Vec<Finding>,
+    notifications: Vec<Finding>,
     /// Absent if the context has no access to the log.
     backup: Option<Finding>,
     /// Each of these is absent if the caller may not read it.
@@ -129,6 +132,8 @@ async fn print_report(global: &GlobalArgs) -> Result<(), Failure> {
     for (key, tools) in &mut tools {
         tools.is_in_project = record.skills().any(|it| it == key);
     }
+    let mut notifications = notices::findings(api).await;
+    notifications.retain(|it| it.state != finding::State::Well);
     let report = Report {
         url: api.console_url(""),
         workspace: api.workspace.to_string(),
@@ -136,6 +141,8 @@ async fn print_report(global: &GlobalArgs) -> Result<(), Failure> {
         has_incomplete_edit: bundle.is_some_and(|it| it.pending.is_some()),
         tools,
         runners: runners::list(api).await,
+        channels: channels::findings(api, &global.context()?).await,
+        notifications,
         backup: backup::summary(&global.context()?).await,
         trial: policy.map(|it| it.bundle.trial),
         holds: query(api, OperationName::HoldList, json!({})).await?,
@@ -198,11 +205,13 @@ impl Report {
             lines.push(screen.waiting(&screen.labeled("warning", &warning)));
         }
         lines.extend(self.render_tools(screen));
-        lines.extend(
-            self.backup
-                .iter()
-                .map(|it| render_finding(screen, "backup", it)),
-        );
+        for (topic, findings) in [
+            ("channel", self.channels.as_slice()),
+            ("notices", self.notifications.as_slice()),
+            ("backup", self.backup.as_slice()),
+        ] {
+            lines.extend(findings.iter().map(|it| render_finding(screen, topic, it)));
+        }
         for hold in self.holds.iter().flat_map(|it| &it.holds) {
             let advice = if hold.scope == HoldScope::Restore {
                 "review it with `controlplane hold lift --restore`"

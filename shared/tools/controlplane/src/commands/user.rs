@@ -76,6 +76,9 @@ pub struct AddArgs {
     /// Time after which the token is rejected
     #[arg(long, value_name = "WHEN", value_parser = crate::arguments::parse_future_time)]
     expires: Option<Timestamp>,
+    /// Print an invitation instead, which the person exchanges for their token, once and within seven days
+    #[arg(long)]
+    invite: bool,
 }
 
 #[derive(Debug, clap::Args)]
@@ -90,6 +93,9 @@ pub struct RotateArgs {
     /// Time after which the new token is rejected [default: the expiry of the current token]
     #[arg(long, value_name = "WHEN", value_parser = crate::arguments::parse_future_time)]
     expires: Option<Timestamp>,
+    /// Print an invitation instead, which the person exchanges for their token, once and within seven days
+    #[arg(long)]
+    invite: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, clap::ValueEnum)]
@@ -156,9 +162,10 @@ async fn add(args: AddArgs, global: &GlobalArgs) -> Result<(), Failure> {
                 roles: Some(roles.into_iter().collect()),
                 grants: Some(grants.into_iter().collect()),
                 not_after: args.expires,
+                invite: args.invite.then_some(true),
             };
             let output: TokenOutput = api.call(OperationName::PrincipalAdd, &input).await?;
-            print_token(screen, id, &output.token, "");
+            print_issued(screen, &api, &output, "");
             if args.expires.is_none()
                 && let Some(end) = output.principal.tokens.iter().find_map(|it| it.not_after)
             {
@@ -166,6 +173,7 @@ async fn add(args: AddArgs, global: &GlobalArgs) -> Result<(), Failure> {
                 screen.with_notes_to_stderr().note("note", &note);
             }
         }
+        Target::File(..) if args.invite => return Err(no_invitation()),
         Target::File(location, api) => {
             let recorded = target::try_get(api.as_ref(), id)
                 .await
@@ -236,11 +244,13 @@ async fn rotate(args: RotateArgs, global: &GlobalArgs) -> Result<(), Failure> {
                 principal_id: id.clone(),
                 overlap_minutes: Some(args.overlap),
                 not_after: args.expires,
+                invite: args.invite.then_some(true),
             };
             let output: TokenOutput = api.call(OperationName::PrincipalRotate, &input).await?;
             let advice = "\nwherever `login` saved the earlier token, log in again with this one";
-            print_token(screen, id, &output.token, advice);
+            print_issued(screen, &api, &output, advice);
         }
+        Target::File(..) if args.invite => return Err(no_invitation()),
         Target::File(location, api) => {
             let recorded = target::try_get(api.as_ref(), id).await;
             if recorded.is_some_and(|it| it.principal.revoked_at.is_some()) {
@@ -285,6 +295,29 @@ fn require_permissions(roles: &BTreeSet<Role>, grants: &BTreeSet<String>) -> Res
 
 fn password_file(workspace: &WorkspaceId, id: &PrincipalId) -> String {
     users::password_file(&caller_name(workspace, id))
+}
+
+fn no_invitation() -> Failure {
+    let problem = "a user in the principals file cannot be invited: remove `--invite`, or use a context from `login`";
+    Failure::Usage(problem.to_owned())
+}
+
+fn print_issued(screen: Screen, api: &client::api::Api, output: &TokenOutput, advice: &str) {
+    let TokenOutput {
+        principal, token, ..
+    } = output;
+    let id = &principal.id;
+    let Some(expires_at) = output.invitation_expires_at else {
+        return print_token(screen, id, token, advice);
+    };
+    let url = api.console_url("/sign-in");
+    let result = json!({ "id": id, "invitation": token, "expiresAt": expires_at });
+    screen.print_result(&result, || {
+        format!(
+            "invitation for `{id}`, which works once, until {expires_at}:\n{token}\n\
+             they paste it at {url}, or into `controlplane login`"
+        )
+    });
 }
 
 fn print_token(screen: Screen, id: &PrincipalId, token: &str, advice: &str) {

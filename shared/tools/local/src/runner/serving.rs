@@ -2,7 +2,7 @@
 
 use std::{path::Path, sync::Arc, time::Duration};
 
-use bridge::{file::BridgeFile, serving::Bridge};
+use bridge::{file::BridgeFile, placement::Placement, serving::Bridge};
 use client::retry::Backoff;
 use contracts::{
     ids::SkillVersion,
@@ -31,6 +31,7 @@ const CODE_DIFFERS: &str = "its code is not the applied one: update this host's 
 pub(super) struct Shared {
     pub settings: Settings,
     pub worker: Worker,
+    pub placement: Placement,
     pub screen: Screen,
     /// Notified when the status of a tool changes.
     pub changed: Notify,
@@ -144,7 +145,11 @@ impl Task {
         let bridge = Bridge::new([file.clone()]).map_err(failed)?;
         let workspace = self.shared.settings.login.workspace.as_str();
         let report = |status| self.report(status);
-        let served = bridge.serve_and_report(&self.shared.worker, workspace, &self.stop, &report);
+        let Shared {
+            worker, placement, ..
+        } = &*self.shared;
+        let served =
+            bridge.serve_and_report(worker, workspace, Some(placement), &self.stop, &report);
         served.await.map_err(failed)
     }
 

@@ -179,7 +179,9 @@ impl Tool {
         let mut status = match (&self.serving, &self.obstacle) {
             (Some(serving), obstacle) => {
                 let mut status = serving.status();
-                if status.state == ToolState::Running && status.reason.is_none() {
+                if matches!(status.state, ToolState::Running | ToolState::Standby)
+                    && status.reason.is_none()
+                {
                     status.reason = obstacle.as_ref().and_then(|it| it.reason.clone());
                 }
                 status

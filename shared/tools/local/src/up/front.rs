@@ -8,7 +8,7 @@ use edge::{
     http::{mcp::address::Address, tls::Tls},
     session::codes::Codes,
 };
-use gateway::{agents, oauth, proxy, session_key::SessionKey, upstreams::Upstreams};
+use gateway::{oauth, proxy, session_key::SessionKey, upstreams::Upstreams};
 use ops::users::{GATEWAY, Passwords};
 use shared_state::{Scope, Store};
 use tokio::net::TcpListener;
@@ -36,7 +36,8 @@ impl Front {
     ) -> Result<Codes, Failure> {
         let key = Arc::new(SessionKey::read(&directory.session_key())?);
         let login = WorkerLogin {
-            user: GATEWAY.to_owned(),
+            // Like the services, it connects anonymously to a broker without passwords.
+            user: passwords.map_or("", |_| GATEWAY).to_owned(),
             password_file: passwords.map(|it| it.file(GATEWAY)),
             ..WorkerLogin::of(context)
         };
@@ -51,7 +52,7 @@ impl Front {
         oauth.import_sign_ins(&directory.client_sign_ins()).await?;
         let codes = Codes::default();
         children.start_task(|stop| {
-            let own = agents::routes(oauth, stop.clone()).merge(self.routes);
+            let own = crate::agent_routes::routes(oauth, stop.clone()).merge(self.routes);
             proxy::serve(
                 codes.clone(),
                 self.listener,

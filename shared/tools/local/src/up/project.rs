@@ -5,12 +5,11 @@
 //! * `confirmation`: asks a person before an edit loosens anything; `answer`: reads their answer in the terminal
 //! * [`host`]: the local key and tokens; `relocation`: a project after a restore
 //! * `runner`: starts the process that runs the tools
-//! * `channels`: runs the project's channels; `approvals`: their votes; `schedules`: those edited while `up` was stopped
+//! * `channels`: runs the project's channels; `schedules`: those edited while `up` was stopped
 //! * `watch`: detects edits; [`status`]: the outcome of the last one; `applied`: the last version that took effect
 
 mod answer;
 mod applied;
-pub(super) mod approvals;
 mod channels;
 mod confirmation;
 pub mod host;
@@ -499,8 +498,7 @@ impl<'a> Reloader<'a> {
                 "notifications are sent only after a restart of `up`",
             );
         }
-        let mut destinations = prepared.destinations.clone();
-        approvals::add_destinations(&mut destinations, project, &self.admin.workspace)?;
+        let destinations = prepared::destinations(project, &self.admin.workspace)?;
         prepared::save_destinations(self.directory, &destinations)?;
         if !prepared.servers.is_empty() {
             // It starts while the tools are installed.

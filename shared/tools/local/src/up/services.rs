@@ -171,6 +171,8 @@ fn child_spec(
                 .env_remove(names::TLS_KEY_FILE)
                 .env_remove(names::TLS_CLIENT_CA_FILE)
                 .env_remove(names::SLACK_FILE)
+                // The notifier gets the confirmed destinations, instead of the file that is being edited.
+                .env_remove(names::PROJECT)
                 .env(names::LISTEN, listen)
                 .env(names::ADDRESS_FILE, &address_file)
                 .envs(env.iter().map(|(name, value)| (*name, value)));

@@ -5,10 +5,11 @@ use std::fs;
 use anyhow::Context as _;
 use auth::identity::document::Document;
 use client::{
-    context::{PROJECT_FILE, PROJECT_VARIABLE, WORKSPACE_VARIABLE},
+    context::PROJECT_FILE,
     failure::{Failure, format_findings},
 };
 use contracts::event::Service;
+use contracts::registry::deployment::{GATEWAY_PORT, INTAKE_PORT, PROJECTOR_PORT};
 use edge::config::{archive, names};
 use host::clock::{Ambient as _, System};
 use journal::{
@@ -20,7 +21,7 @@ use serde_json::json;
 use super::{
     authority::Authority,
     bundle::{self, Bundle, Readers, Services},
-    directory::{self, Definition, Directory, ETC, GATEWAY_PORT, INTAKE_PORT, PROJECTOR_PORT},
+    directory::{self, Definition, Directory, ETC},
 };
 use crate::users::{GATEWAY, UserInputs, WORKER, callers, password_file, principal_users, users};
 
@@ -87,6 +88,7 @@ impl<'a> Contents<'a> {
             self.add_secrets(&mut bundle)?;
             self.add_settings(&mut bundle)?;
             self.add_runner(&mut bundle)?;
+            self.add_notifier(&mut bundle)?;
             self.add_ingress(&mut bundle)?;
         }
         Ok(bundle)
@@ -264,7 +266,7 @@ impl<'a> Contents<'a> {
         lines
     }
 
-    /// Returns the variables with which the runner and the gateway find the project.
+    /// Returns the variables with which the runner, the gateway and the notifier find the project.
     fn project_variables(&self) -> Result<Vec<String>, Failure> {
         let Some(directory) = self.definition.project.as_deref() else {
             return Ok(Vec::new());
@@ -272,8 +274,8 @@ impl<'a> Contents<'a> {
         let file = directory.join(PROJECT_FILE);
         let workspace = self.definition.first_workspace()?;
         Ok(vec![
-            format!("{PROJECT_VARIABLE}={}", file.display()),
-            format!("{WORKSPACE_VARIABLE}={workspace}"),
+            format!("{}={}", names::PROJECT, file.display()),
+            format!("{}={workspace}", names::WORKSPACE),
         ])
     }
 
@@ -293,6 +295,22 @@ impl<'a> Contents<'a> {
         ] {
             bundle.add(path, readers, self.directory.read(name)?);
         }
+        Ok(())
+    }
+
+    /// With a project, the notifier runs without a destinations file.
+    fn add_notifier(&self, bundle: &mut Bundle) -> Result<(), Failure> {
+        let variables = self.project_variables()?;
+        if variables.is_empty() {
+            return Ok(());
+        }
+        let mut lines = ["[Unit]", "ConditionPathExists=", "[Service]"]
+            .map(str::to_owned)
+            .to_vec();
+        // It posts the approvals of a Slack channel with that channel's token.
+        lines.push(format!("EnvironmentFile=-{GATEWAY_SETTINGS}"));
+        lines.extend(variables.iter().map(|it| format!("Environment={it}")));
+        add_drop_in(bundle, Service::Notifier.as_str(), &lines);
         Ok(())
     }
 

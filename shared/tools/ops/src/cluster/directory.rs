@@ -33,10 +33,6 @@ pub(super) const STORAGE_CREDENTIALS: &str = "storage.credentials";
 pub(super) const ETC: &str = "etc";
 pub(super) const PRINCIPALS: &str = "etc/principals.json";
 
-pub(super) const INTAKE_PORT: u16 = 8081;
-pub(super) const PROJECTOR_PORT: u16 = 8085;
-pub(super) const GATEWAY_PORT: u16 = 8087;
-
 /// The content of `cluster.json`, which the operator may edit.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]

@@ -16,6 +16,7 @@ use contracts::{
     facts::ActorType,
     ids::{PrincipalId, WorkspaceId},
     registry::Role,
+    registry::deployment::{INTAKE_PORT, PROJECTOR_PORT},
 };
 use journal::{generation::Location, permissions::OPERATOR};
 use serde::Serialize;
@@ -24,8 +25,7 @@ use super::{
     contents::Contents,
     directory::{
         CA_CERTIFICATE, CHECKPOINT_KEY, CONTEXT, CREDENTIALS_KEY, DEFINITION, Definition,
-        Directory, INTAKE_PORT, PRINCIPALS, PROJECTOR_PORT, SESSION_KEY, STORAGE_CREDENTIALS,
-        STORAGE_KEY, read_json, read_text,
+        Directory, PRINCIPALS, SESSION_KEY, STORAGE_CREDENTIALS, STORAGE_KEY, read_json, read_text,
     },
 };
 use crate::{

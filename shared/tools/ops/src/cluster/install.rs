@@ -3,13 +3,14 @@
 use std::time::Duration;
 
 use client::{api, failure::Failure};
+use contracts::registry::deployment::{INTAKE_PORT, PROJECTOR_PORT};
 use journal::{
     generation::{Binding, Generation, Settings},
     jetstream::{InstallOptions, InstallReport, SnapshotClient, StorageAdmin},
 };
 use tokio::time::{Instant, sleep};
 
-use super::directory::{CA_CERTIFICATE, Definition, Directory, INTAKE_PORT, PROJECTOR_PORT};
+use super::directory::{CA_CERTIFICATE, Definition, Directory};
 use crate::{
     broker::BrokerSettings, install::install, log::connection_error, storage, users::INSTALLER,
 };

@@ -9,24 +9,28 @@ use contracts::{
         notice::{ListInput, ListOutput},
     },
     registry::OperationName,
+    wording::sanitize_text,
 };
 
 use super::{finding::Finding, setup::Setup};
 
 /// The fix for a rule that refers to an unknown destination.
-pub const CONFIGURE: &str =
-    "correct the name with `notice set`, or add the destination to the notifier's file";
+pub const CONFIGURE: &str = "correct the name or the notifier's files, and run `notice test`";
 
 /// Returns a finding for each destination. Returns none if there are no rules, or if they cannot be listed, because
 /// the address checks report that failure.
 pub async fn check(setup: &Setup) -> Vec<Finding> {
-    let Some(api) = setup.api("admin") else {
-        return Vec::new();
-    };
-    if is_notifier_missing(&api).await {
+    match setup.api("admin") {
+        Some(api) => findings(&api).await,
+        None => Vec::new(),
+    }
+}
+
+pub async fn findings(api: &Api) -> Vec<Finding> {
+    if is_notifier_missing(api).await {
         return vec![Finding::problem(
             "there are notification rules, but no notifier is running",
-            "start one, for example with `up --notices FILE`",
+            "run `controlplane service notifier` with the project or a destinations file, or `up --notices FILE`",
         )];
     }
     let listed = api.call(OperationName::NoticeList, &ListInput {}).await;
@@ -53,19 +57,17 @@ fn evaluate(
         name, state, error, ..
     }: &Destination,
 ) -> Finding {
+    let error = sanitize_text(error.as_deref().unwrap_or_default());
     match state {
         DestinationState::Ready => {
             Finding::ok(format!("destination `{name}` has no known problems"))
         }
         DestinationState::Failing => Finding::problem(
-            format!(
-                "deliveries to `{name}` fail: {}",
-                error.as_deref().unwrap_or_default()
-            ),
+            format!("deliveries to `{name}` fail: {error}"),
             format!("remove the cause, and run `notice test {name}`"),
         ),
         DestinationState::Unknown => Finding::problem(
-            format!("a rule sends to `{name}`, which is not configured"),
+            format!("a rule sends to `{name}`, which is not configured ({error})"),
             CONFIGURE,
         ),
     }

@@ -37,9 +37,10 @@ pub fn evaluate(runners: &[RunnerStatus]) -> Vec<Finding> {
             };
             let state = match tool.state {
                 ToolState::Differs | ToolState::Failed => State::Wrong,
-                ToolState::Starting | ToolState::Running | ToolState::NotInstalled => {
-                    State::Warning
-                }
+                ToolState::Starting
+                | ToolState::Running
+                | ToolState::Standby
+                | ToolState::NotInstalled => State::Warning,
             };
             let text = format!("on {}, {text}", runner.host);
             let line = text.split_whitespace().collect::<Vec<_>>().join(" ");

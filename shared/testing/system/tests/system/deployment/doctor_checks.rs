@@ -369,7 +369,7 @@ async fn streams_and_users_are_checked_on_a_broker_without_services() {
     installed.exits(0);
     doctor().exits(0).stdout_has_all(&[
         "survive a power failure",
-        "11 of the broker's users",
+        "12 of the broker's users",
         "has no storage",
         "passed with 1 warning",
     ]);

@@ -129,6 +129,38 @@ async fn a_runner_runs_only_the_applied_version_of_its_own_copy() {
 }
 
 #[tokio::test]
+async fn a_session_stays_with_its_runner_until_another_takes_over() {
+    let shop = Shop::new("");
+    let record = shop.files.path().join("counts");
+    let server = shop.files.path().join("counter.py");
+    fs::write(&server, include_str!("counter.py")).unwrap();
+    let file = json!({ "tools": { "shop": { "command": ["python3", server, record] } } });
+    fs::write(shop.file(), file.to_string()).unwrap();
+    let world = World::up().await;
+    apply(&world, &shop);
+    let first = Host::start(&world);
+    first.pull(&shop);
+    reports(&world, "running", "").await;
+    let second = Host::start(&world);
+    second.pull(&shop);
+    poll("the second runner stands by", async || {
+        world.ask(&["status"]).to_string().contains("standby")
+    })
+    .await;
+
+    for _ in 0..8 {
+        world.watch(&submit(&world)).exits(0);
+    }
+    first.runner.term();
+    poll("the first runner leaves", async || {
+        world.ask(&["status"])["runners"][1].is_null()
+    })
+    .await;
+    world.watch(&submit(&world)).exits(0);
+    assert_eq!(fs::read_to_string(record).unwrap(), "1 2 3 4 5 6 7 8 1 ");
+}
+
+#[tokio::test]
 async fn a_command_that_was_not_applied_never_starts() {
     let shop = Shop::new("");
     let world = World::up().await;

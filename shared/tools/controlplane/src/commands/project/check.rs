@@ -90,7 +90,7 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
         return Err(project.source.failure(&plan.ineffective));
     }
     examples::verify(&project, &plan, System.now())?;
-    prepared::destinations(&project, false, Checked::Fields)?;
+    prepared::check_destinations(&project, false, Checked::Fields)?;
     let mut warnings = plan.warnings.clone();
     if !args.locked {
         warnings.extend(pinning::sign_in_warnings(&project).await);
@@ -98,7 +98,7 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
     // Rules can be checked on a machine that lacks the secrets.
     let local = [
         prepared::servers(&project, &plan).err(),
-        prepared::destinations(&project, false, Checked::Everything).err(),
+        prepared::check_destinations(&project, false, Checked::Everything).err(),
     ];
     let is_runnable = local.iter().all(Option::is_none);
     for failure in local.into_iter().flatten() {

@@ -381,12 +381,21 @@ impl Host for RemoteHost<'_> {
             let file = Path::new(PRIVATE_DIRECTORY)
                 .join(format!("{}.token", id.as_str().replace('/', "_")));
             super::write_private_files(self.root, &BTreeMap::from([(file.clone(), token)]))?;
-            self.screen.note(
-                "token",
-                &format!("the token of `{id}` is in {}", file.display()),
-            );
+            let file = file.display();
+            let note = if token.starts_with(contracts::principal::INVITATION_PREFIX) {
+                format!(
+                    "the one-time invitation of `{id}` is in {file}; `user rotate {id} --invite` replaces it"
+                )
+            } else {
+                format!("the token of `{id}` is in {file}")
+            };
+            self.screen.note("token", &note);
         }
         Ok(())
+    }
+
+    fn invites_people(&self) -> bool {
+        true
     }
 
     fn set_roles(

@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, net::SocketAddr, path::PathBuf};
 
 use client::{
-    context::{Context, NatsTls, PROJECT_VARIABLE, WORKSPACE_VARIABLE},
+    context::{Context, NatsTls},
     failure::Failure,
 };
 use contracts::ids::WorkspaceId;
@@ -43,10 +43,10 @@ pub struct Args {
     #[arg(long, value_name = "FILE", env = names::SESSION_KEY_FILE, hide_env_values = true)]
     session_key_file: PathBuf,
     /// This host's copy of the project file, whose channels to run
-    #[arg(long, value_name = "FILE", requires = "workspace", env = PROJECT_VARIABLE, hide_env_values = true)]
+    #[arg(long, value_name = "FILE", requires = "workspace", env = names::PROJECT, hide_env_values = true)]
     project: Option<PathBuf>,
     /// Workspace of that project
-    #[arg(long, env = WORKSPACE_VARIABLE, hide_env_values = true)]
+    #[arg(long, env = names::WORKSPACE, hide_env_values = true)]
     workspace: Option<WorkspaceId>,
     /// Address or port to listen on
     #[arg(

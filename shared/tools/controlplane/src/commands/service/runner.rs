@@ -2,10 +2,7 @@
 
 use std::path::PathBuf;
 
-use client::{
-    context::{PROJECT_VARIABLE, WORKSPACE_VARIABLE},
-    failure::Failure,
-};
+use client::failure::Failure;
 use contracts::ids::WorkspaceId;
 use edge::config::names;
 use local::{
@@ -21,7 +18,7 @@ use crate::workers;
 #[derive(Debug, clap::Args)]
 pub struct Args {
     /// This host's copy of the project file
-    #[arg(long, value_name = "FILE", default_value = project::FILE_NAME, env = PROJECT_VARIABLE, hide_env_values = true)]
+    #[arg(long, value_name = "FILE", default_value = project::FILE_NAME, env = names::PROJECT, hide_env_values = true)]
     project: PathBuf,
     /// File in which to remember the applied servers, so that they start again while the copy has other edits
     #[arg(
@@ -40,7 +37,7 @@ pub struct Args {
     #[command(flatten)]
     broker: BrokerArgs,
     /// Workspace whose tools to run [default: from the context]
-    #[arg(long, env = WORKSPACE_VARIABLE, hide_env_values = true)]
+    #[arg(long, env = names::WORKSPACE, hide_env_values = true)]
     workspace: Option<WorkspaceId>,
     #[arg(long, hide = true)]
     withhold_aws: bool,

@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, mem, path::PathBuf};
 
 use anyhow::Context as _;
 use channels::{
-    Channel, Cursors, Endpoint, Running,
+    Channel, Cursors, Endpoint, Running, Voters,
     settings::{self, Settings},
 };
 use client::{
@@ -13,11 +13,11 @@ use client::{
     secrets::{read_json, write_private_json},
 };
 use contracts::ids::ChannelName;
+use gateway::session_key::SessionKey;
 use project::{channels::Channels, loaded::Project};
 use serde::{Deserialize, Serialize};
 use terminal::screen::Screen;
 
-use super::approvals;
 use crate::{
     up::directory::{Directory, PROJECT, make_private},
     worker_login::WorkerLogin,
@@ -119,7 +119,8 @@ impl<'a> LocalChannels<'a> {
         let context = Context::read(&self.directory.context())?;
         let resolved = project::channels::resolve(&saved.channels, &saved.root)
             .map_err(|it| Failure::Usage(it.message))?;
-        approvals::link_voters(self.directory, &context.workspace, &resolved)?;
+        let key = SessionKey::read(&self.directory.session_key())?;
+        let voters = Voters::new(key.shared(), resolved.values());
         let mut wanted = Wanted::new();
         for (name, settings) in resolved {
             match context.identities.get(settings::principal(&name).as_str()) {
@@ -132,12 +133,8 @@ impl<'a> LocalChannels<'a> {
         }
         let mut channels = Vec::new();
         for (name, (settings, token)) in wanted.clone() {
-            let secret = settings
-                .approvals
-                .as_ref()
-                .and(approvals::secret(self.directory)?);
             let channel = Channel::new(name, settings, &context, &token, self.screen)?;
-            channels.push(channel.with_vote_secret(secret));
+            channels.push(channel.with_voters(Some(voters.clone())));
         }
         let positions = self.directory.root().join("channels");
         make_private(&positions)?;

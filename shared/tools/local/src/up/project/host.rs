@@ -40,6 +40,10 @@ impl Host for LocalHost<'_> {
         Ok(context.write(&self.directory.context())?)
     }
 
+    fn invites_people(&self) -> bool {
+        false
+    }
+
     fn set_roles(&self, id: &PrincipalId, roles: &BTreeSet<Role>) -> Result<(), Failure> {
         let location = Location {
             file: self.directory.principals(),

@@ -1,16 +1,18 @@
 //! A version of the project that is known to work on this machine: its plan, its servers and its destinations.
 
-use std::{collections::BTreeMap, path::Path};
+use std::collections::BTreeMap;
 
 use anyhow::Context as _;
 use client::{failure::Failure, secrets::write_private_json};
-use contracts::{ids::SkillKey, pointer};
+use contracts::{
+    ids::{DestinationName, SkillKey, WorkspaceId},
+    pointer,
+};
 use host::clock::{Ambient as _, System};
-use journal::format_error_chain;
-use notifier::destinations::{Destinations, InvalidFile};
+use notifier::destinations::{ValidatedDestination, check_fields};
 use project::{
-    channels::with_approvals, loaded::Project, plan::Plan, source::Problem, tools::skills::Server,
-    workspace::Workspace,
+    channels::with_approvals, loaded::Project, notifications, plan::Plan, source::Problem,
+    tools::skills::Server, workspace::Workspace,
 };
 use serde_json::{Map, Value, json};
 
@@ -19,8 +21,6 @@ use crate::up::directory::Directory;
 pub struct Prepared {
     pub plan: Plan,
     pub(super) servers: BTreeMap<SkillKey, Server>,
-    /// The content of the notifier's destinations file.
-    pub(super) destinations: Value,
 }
 
 impl Prepared {
@@ -32,11 +32,9 @@ impl Prepared {
     ) -> Result<Self, Failure> {
         let plan = Plan::new(project, workspace)?;
         project::examples::verify(project, &plan, System.now())?;
-        Ok(Self {
-            servers: servers(project, &plan)?,
-            destinations: destinations(project, has_own_destinations, Checked::Everything)?,
-            plan,
-        })
+        let servers = servers(project, &plan)?;
+        check_destinations(project, has_own_destinations, Checked::Everything)?;
+        Ok(Self { plan, servers })
     }
 }
 
@@ -73,74 +71,45 @@ pub enum Checked {
     Everything,
 }
 
-pub fn destinations(
+/// Fails if the notifier would reject an entry under `notifications`.
+pub fn check_destinations(
     project: &Project,
     has_own_destinations: bool,
     checked: Checked,
-) -> Result<Value, Failure> {
-    let mut all = Map::new();
-    for (name, notification) in &project.file.notifications {
-        let mut destination = Value::Object(notification.destination.clone());
-        resolve_files(&mut destination, &project.root);
-        let result = match (notification.destination.is_empty(), has_own_destinations) {
-            (true, true) => continue,
-            (true, false)
-                if checked == Checked::Fields
-                    || with_approvals(&project.file.channels).any(|it| it.0 == *name) =>
-            {
-                continue;
-            }
-            (true, false) => Err("set `kind` and the other fields of its destination".to_owned()),
-            (false, true) => Err(
+) -> Result<(), Failure> {
+    for name in project.file.notifications.keys() {
+        let is_implied = || with_approvals(&project.file.channels).any(|it| it.0 == *name);
+        let result = match (notifications::written(project, name), has_own_destinations) {
+            (None, true) => Ok(()),
+            (None, false) if checked == Checked::Fields || is_implied() => Ok(()),
+            (None, false) => Err("set `kind` and the other fields of its destination".to_owned()),
+            (Some(_), true) => Err(
                 "`--notices` defines the destinations: keep only `on`, or pass `--notices off`"
                     .to_owned(),
             ),
-            (false, false) => validate(
-                &json!({ "destinations": { name.as_str(): destination } }),
-                checked,
-            )?,
+            (Some(written), false) if checked == Checked::Fields => check_fields(&written),
+            (Some(written), false) => ValidatedDestination::new(&written, &project.root).map(drop),
         };
-        if let Err(message) = result {
-            let at = pointer::join("/notifications", name.as_str());
-            return Err(project.source.failure(&[Problem::new(
-                at,
-                format!("notification `{name}`: {message}"),
-            )]));
-        }
-        all.insert(name.to_string(), destination);
+        result.map_err(|message| invalid_destination(project, name, &message))?;
+    }
+    Ok(())
+}
+
+/// Returns the content of the notifier's file, with which the confirmed destinations outlast an edit and a restart.
+pub(super) fn destinations(project: &Project, workspace: &WorkspaceId) -> Result<Value, Failure> {
+    let mut all = Map::new();
+    for name in project.file.notifications.keys() {
+        let definition = notifications::definition(project, name, workspace)
+            .map_err(|message| invalid_destination(project, name, &message))?;
+        all.extend(definition.map(|it| (name.to_string(), it)));
     }
     Ok(json!({ "destinations": all }))
 }
 
-/// Makes the paths absolute, because the notifier's file is in another directory.
-fn resolve_files(settings: &mut Value, root: &Path) {
-    for (name, value) in settings.as_object_mut().into_iter().flatten() {
-        match value.as_str() {
-            Some(path) if name.ends_with("File") => *value = json!(root.join(path)),
-            Some(_) | None => resolve_files(value, root),
-        }
-    }
-}
-
-/// Returns the notifier's objection to a destinations file, without the path of that file.
-fn validate(document: &Value, checked: Checked) -> anyhow::Result<Result<(), String>> {
-    let file = tempfile::Builder::new().suffix(".json").tempfile()?;
-    serde_json::to_writer(&file, document)?;
-    let error = match Destinations::open(Some(file.path())) {
-        Err(error)
-            if checked == Checked::Everything || matches!(error, InvalidFile::Malformed { .. }) =>
-        {
-            error
-        }
-        Ok(_) | Err(_) => return Ok(Ok(())),
-    };
-    let text = format_error_chain(&error);
-    let cause = text.split_once("`: ").map_or(text.as_str(), |it| it.1);
-    Ok(Err(cause
-        .split(" at line ")
-        .next()
-        .unwrap_or(cause)
-        .to_owned()))
+fn invalid_destination(project: &Project, name: &DestinationName, message: &str) -> Failure {
+    let at = pointer::join("/notifications", name.as_str());
+    let problem = Problem::new(at, format!("notification `{name}`: {message}"));
+    project.source.failure(&[problem])
 }
 
 pub(super) fn save_destinations(directory: &Directory, document: &Value) -> Result<(), Failure> {

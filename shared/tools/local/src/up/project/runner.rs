@@ -164,7 +164,10 @@ impl<'a> LocalRunner<'a> {
                     Some(format!("`{name}` is still starting, and its calls wait"))
                 }
                 ToolState::Differs => tool.describe(name),
-                ToolState::Running | ToolState::Failed | ToolState::NotInstalled => None,
+                ToolState::Running
+                | ToolState::Standby
+                | ToolState::Failed
+                | ToolState::NotInstalled => None,
             };
             if let Some(text) = text {
                 screen.note("warning", &text);

@@ -88,14 +88,14 @@ async fn a_sign_in_of_an_earlier_release_outlasts_a_new_store_and_is_in_no_backu
     world.again().await;
     assert!(!file.exists());
     let tokens = Client::register(&world).await.refresh(&tokens).await;
-    world.ask(&["backup", &world.file("backup")]);
+    world.ask(&["backup", &world.scratch("backup")]);
     world.stop().await;
-    fs::write(world.path("store.key"), "1".repeat(64)).unwrap();
-    let store_key = world.file("store.key");
+    let store_key = world.scratch("store.key");
+    fs::write(&store_key, "1".repeat(64)).unwrap();
     world.again_with(&["--store-key", &store_key]).await;
     let client = Client::register(&world).await;
     assert_eq!(client.list_tools(&tokens).await.status(), 200);
-    for entry in fs::read_dir(world.path("backup")).unwrap() {
+    for entry in fs::read_dir(world.scratch("backup")).unwrap() {
         let name = entry.unwrap().file_name();
         assert!(!name.to_str().unwrap().contains("SHARED"), "{name:?}");
     }

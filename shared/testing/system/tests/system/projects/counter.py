@@ -1,0 +1,25 @@
+"""An MCP server with state: it appends the number of calls that it has received to a file."""
+
+import json
+import sys
+
+calls = 0
+reply: dict[str, object]
+for line in sys.stdin:
+    request = json.loads(line)
+    method = request.get("method")
+    if method == "initialize":
+        info = {"name": "counter", "version": "1"}
+        reply = {"result": {"protocolVersion": "2025-06-18", "capabilities": {"tools": {}}, "serverInfo": info}}
+    elif method == "tools/list":
+        tool = {"name": "list", "inputSchema": {"type": "object"}, "annotations": {"readOnlyHint": True}}
+        reply = {"result": {"tools": [tool]}}
+    elif method == "tools/call":
+        calls += 1
+        with open(sys.argv[1], "a") as file:
+            print(calls, end=" ", file=file)
+        reply = {"result": {"content": []}}
+    else:
+        reply = {"error": {"code": -32601, "message": "unknown method"}}
+    if "id" in request:
+        print(json.dumps({"jsonrpc": "2.0", "id": request["id"]} | reply), flush=True)

@@ -1,0 +1,65 @@
+//! Reports the channels of the applied project that cannot receive messages at the control plane's address.
+
+use std::{collections::BTreeMap, time::Duration};
+
+use client::{
+    api::{self, Api},
+    calls,
+    context::Context,
+};
+use contracts::{canonical::Digest, ids::ChannelName, problem::Problem, wording::sanitize_text};
+use futures::future::join_all;
+use reqwest::{Client, StatusCode};
+use serde::Deserialize as _;
+
+use super::{finding::Finding, setup::Setup};
+
+const TIMEOUT: Duration = Duration::from_secs(5);
+
+pub async fn check(setup: &Setup) -> Vec<Finding> {
+    match setup.api("admin").zip(setup.context.as_ref()) {
+        Some((api, context)) => findings(&api, context).await,
+        None => Vec::new(),
+    }
+}
+
+/// Returns nothing if the caller may not read the policy.
+pub async fn findings(api: &Api, context: &Context) -> Vec<Finding> {
+    let Ok(policy) = calls::policy(api, None, None).await else {
+        return Vec::new();
+    };
+    let Ok(http) = api::client_for(context) else {
+        return Vec::new();
+    };
+    let recorded = policy
+        .bundle
+        .project
+        .as_ref()
+        .and_then(|it| it.get("channels"));
+    let names = recorded.and_then(|it| BTreeMap::<ChannelName, Digest>::deserialize(it).ok());
+    let names = names.unwrap_or_default();
+    let probes = names.keys().map(|name| probe(&http, api, name));
+    join_all(probes).await.into_iter().flatten().collect()
+}
+
+/// The finding is a warning, because `bridge project --channels` serves channels at an address of its own.
+async fn probe(http: &Client, api: &Api, name: &ChannelName) -> Option<Finding> {
+    let url = api.console_url(&format!("/channels/{name}/status"));
+    let response = http.get(&url).timeout(TIMEOUT).send().await.ok()?;
+    let status = response.status();
+    if status.is_success() {
+        return None;
+    }
+    let problem = response.json::<Problem>().await.ok();
+    let text = format!("the channel `{name}` is not running at this address");
+    let advice = match problem {
+        Some(problem) if status == StatusCode::SERVICE_UNAVAILABLE => {
+            sanitize_text(&problem.detail)
+        }
+        Some(_) | None => {
+            "run `controlplane service gateway --project FILE`, and route `/channels/` to it"
+                .to_owned()
+        }
+    };
+    Some(Finding::warning(text, advice))
+}
