@@ -6,6 +6,7 @@ Stops only what it started. Exit code 0: the check passed; 1: it failed.
 
 import argparse
 import json
+import re
 import shutil
 import subprocess
 import sys
@@ -377,13 +378,14 @@ class ChannelCheck(Check):
         command = ["controlplane", "bridge", "project", "--project", "served.yaml", "--channels", "127.0.0.1:0"]
         bridge = self.processes.start(command, log, cwd=self.root, env=self.env)
         self.processes.until(bridge, log, "/channels/telegram")
-        self.url = log.read_text().split()[-1].removesuffix("/channels/telegram")
+        self.url = re.findall(r"(\S+)/channels/telegram", log.read_text())[0]
         self.converse(telegram("say one"), "it: one")
         apply(2)
         self.processes.until(bridge, log, "paused")
         self.send(telegram("say two"), 503)
+        starts = log.read_text().count("/channels/telegram")
         write(self.root / "served.yaml", 2)
-        self.processes.until(bridge, log, "or apply it\nchannel")
+        self.processes.until(bridge, log, "/channels/telegram", starts + 1)
         self.converse(telegram("say two"), "not linked")
         self.converse(telegram("say two", 2), "it: two")
         self.processes.forget(bridge)

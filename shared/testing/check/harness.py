@@ -46,9 +46,9 @@ class Processes:
         self.started.append(process)
         return process
 
-    def until(self, process: subprocess.Popen[bytes], log: Path, text: str) -> None:
+    def until(self, process: subprocess.Popen[bytes], log: Path, text: str, times: int = 1) -> None:
         deadline = time.monotonic() + READY_WITHIN_S
-        while text not in log.read_text():
+        while log.read_text().count(text) < times:
             if process.poll() is not None:
                 self.forget(process)
                 raise Failed(f"{log.stem} exited before it was ready\n{log.read_text()}".rstrip())

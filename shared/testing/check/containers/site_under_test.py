@@ -47,7 +47,8 @@ class Site:
         self.public_tls = scratch / "tls"
         self.authority = self.public_tls / "ca.crt"
         self.engine = Engine(scratch, programs, self.authority, processes)
-        self.env = environment(programs["controlplane"].parent, scratch) | {"SSL_CERT_FILE": str(self.authority)}
+        trust = dict.fromkeys(("SSL_CERT_FILE", "AWS_CA_BUNDLE"), str(self.authority))
+        self.env = environment(programs["controlplane"].parent, scratch) | trust
         hosts = scratch / "hosts"
         hosts.write_text(f"127.0.0.1 localhost\n{self.address} {PUBLIC}\n")
         self.run("mount", "--bind", hosts, "/etc/hosts")
