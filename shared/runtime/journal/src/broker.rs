@@ -134,9 +134,12 @@ impl ServerConfig {
         } else {
             String::new()
         };
+        // The server exports this itself, but after a reload, its own export passes on only the first server's response.
+        let connections = quoted("$SYS.REQ.ACCOUNT.*.CONNZ");
         let _ = write!(
             text,
             "system_account: \"{SYSTEM}\"\naccounts {{\n  \"{SYSTEM}\" {{\n{key_check}    exports: [\n      \
+             {{ service: {connections}, response_type: stream, account_token_position: 4 }}\n      \
              {{ service: {query}, response_type: stream, accounts: [{ACCOUNT}] }}\n      \
              {{ service: {health}, response_type: stream, accounts: [{ACCOUNT}] }}\n    ]\n  }}\n"
         );

@@ -67,6 +67,19 @@ class Kubernetes:
         self.start([it for it in self.pods if not it.is_job and it not in brokers])
         self.start_ingress()
         self.equip_operator()
+        self.check_presence(brokers)
+
+    def check_presence(self, brokers: list[Pod]) -> None:
+        """The sidecars reload the brokers once at the start. All three must still report their connections."""
+        for pod in brokers:
+            server = self.container(pod, pod.spec["containers"][0])
+            self.engine.until(server, partial(self.has_reloaded, server), "reloaded")
+        health = json.loads(self.site.run("controlplane", "--json", "ask", "health.get", "{}"))
+        counts = {it["service"]: it["connections"] for it in health["services"]}
+        expect(min(counts[it] for it in ("planner", "verifier")) >= 2, "a replica is reported as absent", str(counts))
+
+    def has_reloaded(self, server: Container) -> bool:
+        return "Reloaded server configuration" in self.engine.log(server).read_text()
 
     def equip_operator(self) -> None:
         """Lets `doctor` reach the brokers and the storage."""
