@@ -2,6 +2,7 @@
 //! depends on an earlier request. The session ID only matches a cancellation to its call, records which questions the
 //! client can answer, and selects its notifications.
 
+mod heartbeat;
 mod stream;
 
 use std::{net::SocketAddr, path::PathBuf, sync::Arc, time::Duration};
@@ -127,7 +128,8 @@ impl McpEndpoint {
                 questions::relay,
             ))
             .route_layer(middleware::from_fn(super::numbers::convert))
-            .route_layer(middleware::from_fn_with_state(self.clone(), authenticate));
+            .route_layer(middleware::from_fn_with_state(self.clone(), authenticate))
+            .route_layer(middleware::from_fn(heartbeat::behind_proxy));
         self.authorization.protect(routes)
     }
 }
