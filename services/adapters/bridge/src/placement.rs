@@ -7,12 +7,27 @@ use contracts::{
     facts::facts_digest,
     ids::{SkillKey, SkillVersion},
 };
+use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use shared_state::{Cipher, Lock, Scope, Store, StoreError};
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 use worker::Worker;
 
 const RETRY_DELAY: Duration = Duration::from_secs(1);
+
+/// How long the others wait for the last runner of a server. After an outage of the broker, its lock has expired, but it
+/// still has the sessions.
+const RETURN_WAIT: Duration = Duration::from_secs(8);
+
+const RESIGN_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// The runner that has last received a server's calls.
+#[derive(Clone, Copy, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct Last {
+    runner: Digest,
+    has_resigned: bool,
+}
 
 /// One runner, among those of its workspace.
 #[derive(Clone)]
@@ -76,18 +91,45 @@ impl Placement {
     ) -> Result<Term, StoreError> {
         self.store.check().await?;
         let key = format!("runners/{}", facts_digest(&(skill, version)));
-        let lock = self
-            .store
-            .lock_as(&key, Some(self.runner.to_string()))
-            .await?;
-        let last = format!("runners/{}", facts_digest(skill));
-        let replace = |it: &mut Option<Digest>| it.replace(self.runner) != Some(self.runner);
-        let has_moved = self.store.update(&last, None, replace).await?;
+        let lock = || self.store.lock_as(&key, Some(self.runner.to_string()));
+        let last_key = last_key(skill);
+        let mut held = lock().await?;
+        let last: Option<Last> = self.store.get(&last_key).await?;
+        if last.is_some_and(|it| it.runner != self.runner && !it.has_resigned) {
+            drop(held);
+            sleep(RETURN_WAIT).await;
+            held = lock().await?;
+        }
+        let own = Last {
+            runner: self.runner,
+            has_resigned: false,
+        };
+        let replace =
+            |it: &mut Option<Last>| it.replace(own).is_none_or(|it| it.runner != self.runner);
         Ok(Term {
-            lock: Some(lock),
-            has_moved,
+            lock: Some(held),
+            has_moved: self.store.update(&last_key, None, replace).await?,
         })
     }
+
+    /// Lets another runner take over without waiting for this one.
+    pub(crate) async fn resign(&self, skill: &SkillKey) {
+        let resign = |last: &mut Option<Last>| {
+            if let Some(last) = last.as_mut().filter(|it| it.runner == self.runner) {
+                last.has_resigned = true;
+            }
+        };
+        // If this fails, the other runner only starts later.
+        let _ = timeout(
+            RESIGN_TIMEOUT,
+            self.store.update(&last_key(skill), None, resign),
+        )
+        .await;
+    }
+}
+
+fn last_key(skill: &SkillKey) -> String {
+    format!("runners/{}", facts_digest(skill))
 }
 
 impl Term {

@@ -268,6 +268,9 @@ impl Running<'_> {
             let holding = async {
                 end.run_until_cancelled(term.lost()).await;
                 end.cancel();
+                if stop.is_cancelled() {
+                    Box::pin(placement.resign(&skill.key)).await;
+                }
                 // Another runner can take over while the running calls finish.
                 drop(term);
             };
