@@ -6,8 +6,9 @@ use client::failure::Failure;
 use contracts::{
     bundle::TrustedPublisher,
     facts::{ActorType, VerdictCause},
+    ids::ScheduleId,
     operations::{action::ActionSummary, intent::MCP_CHANNEL},
-    plan::{RiskTier, Verdict},
+    plan::{Finding, RiskTier, Verdict},
     pointer,
     rule::Decision,
     time::Timestamp,
@@ -21,7 +22,7 @@ use serde_json::{Map, Value, json};
 use skills::shape::Shape;
 
 use crate::{
-    file::Example,
+    file::{Example, Schedule},
     loaded::Project,
     plan::Plan,
     source::{Problem, alternatives},
@@ -52,12 +53,15 @@ pub struct Evaluator<'a> {
     now: Timestamp,
 }
 
-/// Fails if an example in the file does not get its expected verdict.
+/// Fails if an example in the file does not get its expected verdict, or if a schedule has invalid arguments.
 pub fn verify(project: &Project, plan: &Plan, now: Timestamp) -> Result<(), Failure> {
-    if project.file.examples.is_empty() {
-        return Ok(());
+    let mut problems = Vec::new();
+    if !project.file.examples.is_empty() {
+        problems.extend(Evaluator::new(project, plan, now)?.failures());
     }
-    let problems = Evaluator::new(project, plan, now)?.failures();
+    if !project.file.schedules.is_empty() {
+        problems.extend(Evaluator::with_schemas(project, plan, now, |_| {})?.invalid_schedules());
+    }
     if problems.is_empty() {
         return Ok(());
     }
@@ -66,6 +70,16 @@ pub fn verify(project: &Project, plan: &Plan, now: Timestamp) -> Result<(), Fail
 
 impl<'a> Evaluator<'a> {
     pub fn new(project: &'a Project, plan: &'a Plan, now: Timestamp) -> anyhow::Result<Self> {
+        Self::with_schemas(project, plan, now, make_optional)
+    }
+
+    /// `adapt` edits each manifest.
+    fn with_schemas(
+        project: &'a Project,
+        plan: &'a Plan,
+        now: Timestamp,
+        adapt: fn(&mut Value),
+    ) -> anyhow::Result<Self> {
         let mut bundle = plan.bundle.clone();
         let mut manifests = Vec::new();
         for manifest in plan.tools.values().flat_map(|it| &it.manifests) {
@@ -83,7 +97,7 @@ impl<'a> Evaluator<'a> {
                 });
             }
             let mut manifest = json!(manifest);
-            make_optional(&mut manifest);
+            adapt(&mut manifest);
             manifests.push(serde_json::from_value(manifest)?);
         }
         let workspace = offline::Workspace::new(bundle, manifests)?;
@@ -125,6 +139,33 @@ impl<'a> Evaluator<'a> {
             .collect()
     }
 
+    /// The API would reject these schedules only at the end of `apply`.
+    fn invalid_schedules(&self) -> Vec<Problem> {
+        let check = |(id, schedule): (&ScheduleId, &Schedule)| {
+            let request = Request {
+                uses: Some(self.action(schedule.call.as_ref()?).ok()?.uses.clone()),
+                with: Some(schedule.with.clone()),
+                ..Request::default()
+            };
+            let report = DryRun::new(&self.workspace, self.now)
+                .submit(&request)
+                .ok()?;
+            let mut findings = report.findings.iter();
+            let finding = findings.find(|it| pointer::tokens(&it.path).any(|it| it == "with"))?;
+            let message = format!("schedule `{id}`: {}", describe_argument(finding));
+            Some(Problem::new(
+                pointer::join("/schedules", id.as_str()),
+                message,
+            ))
+        };
+        self.project
+            .file
+            .schedules
+            .iter()
+            .filter_map(check)
+            .collect()
+    }
+
     pub fn evaluate(&self, example: &Example) -> anyhow::Result<Outcome> {
         let action = self.action(&example.call)?;
         for name in example.with.keys() {
@@ -148,11 +189,7 @@ impl<'a> Evaluator<'a> {
         };
         let mut report = DryRun::new(&self.workspace, self.now).submit(&request)?;
         if let Some(finding) = report.findings.first() {
-            let name: Vec<_> = pointer::tokens(&finding.path)
-                .skip_while(|it| it != "with")
-                .skip(1)
-                .collect();
-            bail!("invalid argument `{}`: {}", name.join("."), finding.message);
+            bail!(describe_argument(finding));
         }
         if let Some(failure) = report.failure {
             bail!(failure);
@@ -252,6 +289,15 @@ impl<'a> Evaluator<'a> {
             via,
         })
     }
+}
+
+fn describe_argument(finding: &Finding) -> String {
+    let tokens = pointer::tokens(&finding.path);
+    let name: Vec<_> = tokens.skip_while(|it| it != "with").skip(1).collect();
+    if name.is_empty() {
+        return format!("invalid arguments: {}", finding.message);
+    }
+    format!("invalid argument `{}`: {}", name.join("."), finding.message)
 }
 
 /// Lets an example omit any argument.

@@ -100,3 +100,26 @@ async fn only_a_user_administrator_names_an_owner_and_only_an_agent_of_the_api()
     }
     assert!(owners(&world).is_empty());
 }
+
+#[tokio::test]
+async fn check_and_apply_name_a_schedules_invalid_argument() {
+    let file = |note| {
+        format!(
+            "schedules: {{ a: {{ cron: '0 6 1 1 *', call: shop/list, with: {{ note: {note} }} }} }}"
+        )
+    };
+    let shop = Shop::new(&file("fine"));
+    let world = World::up().await;
+    let check = ["check", "--project", &shop.file()];
+    let apply = ["apply", "--project", &shop.file(), "--yes"];
+    type_in(&check).exits(0);
+    world.type_in(&apply).exits(0);
+    shop.write(&file("[1]"));
+    let problem = "schedule `a`: invalid argument `note`";
+    type_in(&check).stderr_has(problem);
+    // Stopping the earlier version is a restriction, which never waits.
+    world
+        .type_in(&apply)
+        .stderr_has(problem)
+        .stderr_has("the edit is incomplete");
+}

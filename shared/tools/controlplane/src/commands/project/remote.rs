@@ -300,7 +300,8 @@ async fn trust(session: &Session, key: &Path) -> Result<(), Failure> {
             &format!("{}: keep it secret, and out of git", key.display()),
         );
     }
-    let active = calls::policy(&session.api, None, None).await?;
+    // A new workspace has no policy yet, and starts from the default one.
+    let active = Workspace::fetch(&session.api, Location::Remote, None).await?;
     let mut bundle = active.bundle;
     let mut added = keys::trusted_publisher(PUBLISHER, key)?;
     if !bundle.trust.is_development() || bundle.trust.publishers.is_empty() {
@@ -322,7 +323,7 @@ async fn trust(session: &Session, key: &Path) -> Result<(), Failure> {
     let output = calls::activate_policy(
         &session.api,
         bundle,
-        Some(active.summary.hash),
+        Some(active.version),
         Some("Trust a publisher's key"),
     )
     .await?;
