@@ -63,6 +63,9 @@ fn describe(code: &str) -> (&'static str, Message) {
     if let Some(cause) = describe_stop(code) {
         return (cause, Omit);
     }
+    if code == FailureCode::PolicyBlocked.as_str() {
+        return ("The call was denied", Quote);
+    }
     let Some(error) = StepError::parse(code) else {
         return ("The tool reported an error", Quote);
     };

@@ -93,7 +93,9 @@ async fn the_enforced_bounds_match_the_published_schemas() {
                 let text = input.to_string();
                 let answer = world.type_in(&["--json", "ask", operation.short_name(), &text]);
                 let error: Value = serde_json::from_str(answer.err.trim()).unwrap_or_default();
-                if error["problem"]["code"] == "FORBIDDEN" {
+                // A valid owner other than the caller needs a further grant.
+                let names_owner = operation == OperationName::ScheduleCreate && member == "owner";
+                if error["problem"]["code"] == "FORBIDDEN" && !names_owner {
                     assert!(UNAVAILABLE.contains(&operation), "{error}");
                     continue;
                 }
