@@ -104,6 +104,14 @@ impl Store {
         }
     }
 
+    /// Identifies the keys, without disclosing them.
+    pub fn key_fingerprints(&self) -> Vec<String> {
+        self.key
+            .as_ref()
+            .map(|it| it.fingerprints())
+            .unwrap_or_default()
+    }
+
     /// Returns the directory and the key file.
     pub fn paths(&self) -> Vec<PathBuf> {
         let key = self.key.as_ref().map(|it| &it.path);

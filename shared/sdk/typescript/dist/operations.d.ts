@@ -2269,6 +2269,11 @@ export interface ToolStatus {
 }
 /** What a runner reports about itself. */
 export interface RunnerStatus {
+    /**
+     * A short fingerprint of each credentials key, starting with the one that encrypts. Set only if a tool has personal
+     * accounts.
+     */
+    credentialKeys?: string[];
     host: string;
     /** The absolute paths of the project (`.`), the home directory (`~`) and the credential store on that host. */
     places: Record<string, string[]>;

@@ -90,6 +90,11 @@ class Compose:
 
     def disrupt(self) -> None:
         """Kills every container, and starts them again."""
+        self.engine.kill(self.containers["executor"])
+        self.site.await_problem("status", "no executor is connected")
+        self.site.await_problem("doctor", "no executor is connected")
+        self.engine.kill(self.containers["broker"])
+        self.site.await_problem("doctor", "services     FAIL")
         for name in list(self.engine.running):
             self.engine.kill(self.containers[name])
         self.start()

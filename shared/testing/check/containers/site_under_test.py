@@ -99,9 +99,7 @@ class Site:
         threading.Thread(target=lambda: asyncio.run(relay), daemon=True).start()
 
     def apply(self) -> None:
-        """Runs the commands that follow the installation of every package."""
-        self.run("controlplane", "policy", "default", "--write", "policy")
-        self.run("controlplane", "policy", "activate", "policy")
+        """Runs the command that follows the installation of every package."""
         self.run("controlplane", "apply", "--project", "project/controlplane.yaml", "--key", "publisher.pem", "--trust",
                  "--yes")  # fmt: skip
 
@@ -129,6 +127,14 @@ class Site:
         while "behind the log" not in (report := self.run("controlplane", "doctor")):
             expect(time.monotonic() < deadline, "the log has no backup", report)
             time.sleep(1)
+
+    def await_problem(self, command: str, text: str) -> None:
+        deadline = time.monotonic() + WITHIN_S
+        while True:
+            done = subprocess.run(["controlplane", command], env=self.env, capture_output=True, text=True, check=False)
+            if text in done.stdout:
+                return
+            expect(time.monotonic() < deadline, f"`{command}` does not report `{text}`", done.stdout + done.stderr)
 
     def close(self) -> None:
         if self.bucket:

@@ -55,8 +55,8 @@ pub struct Settings {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Scope {
     Everything,
-    /// As `bridge project` has always done: leaves functions to other workers, and serves its own copy if the broker
-    /// does not let it check in.
+    /// As `bridge project` has always done: leaves functions to other workers, and serves its own copy until it has
+    /// learned what is applied.
     Bridges,
 }
 
@@ -133,7 +133,8 @@ pub async fn run(settings: Settings, worker: Worker, screen: Screen, stop: &Stop
 impl Runner {
     async fn follow(&mut self) {
         loop {
-            if self.is_denied && self.shared.settings.scope == Scope::Bridges {
+            let is_uninformed = self.is_denied || (self.has_lost_contact && self.applied.is_none());
+            if is_uninformed && self.shared.settings.scope == Scope::Bridges {
                 let own = self.copy.as_applied();
                 self.tools.reconcile(&own, &mut self.copy).await;
             } else if let Some(applied) = &self.applied {
@@ -203,9 +204,13 @@ impl Runner {
 
     /// Returns the current status, and logs what has changed.
     fn report(&mut self) -> RunnerStatus {
+        let tools = self.tools.statuses();
+        let has_accounts = tools.keys().any(|it| self.copy.is_personal(it));
         let status = RunnerStatus {
             host: self.host.clone(),
-            tools: self.tools.statuses(),
+            credential_keys: has_accounts
+                .then(|| bridge::store::Store::from_environment().key_fingerprints()),
+            tools,
             places: self.copy.places(),
         };
         for (name, tool) in &status.tools {

@@ -3,7 +3,7 @@
 //! Each group of checks first collects data and then evaluates it with a pure function.
 //!
 //! * [`setup`], [`finding`]: the inputs and results of the checks
-//! * [`addresses`]: whether the API and the services respond
+//! * [`addresses`]: whether the API and the services respond; [`services`]: whether each one is connected
 //! * [`certificates`]: trust and expiry
 //! * [`broker`]: versions, streams, durability; [`disk`]: free space
 //! * [`backup`]: the storage and its lag; [`checkpoints`]: the key that signs evidence
@@ -35,6 +35,7 @@ pub mod planners;
 pub mod publishers;
 pub mod restore;
 pub mod runners;
+pub mod services;
 pub mod setup;
 pub mod trial;
 pub mod workers;

@@ -52,6 +52,16 @@ impl KeyFile {
         Ok(text.lines().filter(|it| !it.trim().is_empty()).count() > 1)
     }
 
+    pub fn fingerprints(&self) -> Vec<String> {
+        let text = self.text().ok().flatten().unwrap_or_default();
+        let keys = text.lines().map(str::trim).filter(|it| !it.is_empty());
+        let fingerprint = |key: &str| {
+            let digest = Digest::of_parts([b"credentials key".as_slice(), key.as_bytes()]);
+            digest.to_string().chars().take(8).collect()
+        };
+        keys.map(fingerprint).collect()
+    }
+
     fn invalid(&self) -> StoreError {
         StoreError::Settings(format!(
             "invalid key file `{}`: put one key on each line, and generate each with `openssl rand -hex 32`",

@@ -52,6 +52,10 @@ message! {
         tools: BTreeMap<SkillKey, ToolStatus>,
         /// The absolute paths of the project (`.`), the home directory (`~`) and the credential store on that host.
         places: BTreeMap<String, BTreeSet<String>>,
+    }, optional {
+        /// A short fingerprint of each credentials key, starting with the one that encrypts. Set only if a tool has
+        /// personal accounts.
+        credential_keys: Vec<String>,
     }
 
     output ToolStatus {

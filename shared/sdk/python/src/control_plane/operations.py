@@ -2473,6 +2473,9 @@ class ToolStatus(TypedDict):
 class RunnerStatus(TypedDict):
     """What a runner reports about itself."""
 
+    # A short fingerprint of each credentials key, starting with the one that encrypts. Set only if a tool has personal
+    # accounts.
+    credentialKeys: NotRequired[list[str]]
     host: str
     # The absolute paths of the project (`.`), the home directory (`~`) and the credential store on that host.
     places: dict[str, list[str]]

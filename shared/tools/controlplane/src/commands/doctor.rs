@@ -40,7 +40,7 @@ pub struct Report {
 /// Runs all checks. Exits with 0 if there are no problems, 1 if there are any, and 3 if nothing is reachable.
 pub async fn run(args: Args, global: &GlobalArgs) -> Result<ExitCode, Failure> {
     let local_context_file = (!global.is_logged_in()).then(|| global.context_file());
-    let setup = Setup::resolve(args, global.context(), local_context_file.as_deref())?;
+    let mut setup = Setup::resolve(args, global.context(), local_context_file.as_deref())?;
     let probes = addresses::probe_all(&setup).await;
     let broker = broker::inspect(&setup).await?;
     let is_reached = broker.is_reachable() || probes.iter().any(addresses::Probe::is_reachable);
@@ -50,6 +50,14 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<ExitCode, Failure> {
         Group::new("certificates", certificates::check(&setup).await),
         Group::new("broker", broker::evaluate(&broker)),
     ];
+    if let Some(api) = setup.api("admin").filter(|_api| is_reached) {
+        let findings = ops::doctor::services::findings(&api).await;
+        setup.is_api_failing = findings.is_err();
+        groups.push(Group::new(
+            "services",
+            findings.unwrap_or_else(|it| vec![it]),
+        ));
+    }
     if is_reached {
         groups.extend([
             Group::new("permissions", permissions::check(&setup, &broker).await?),

@@ -18,7 +18,7 @@ use local::up::{
 use ops::doctor::{
     backup, channels,
     finding::{self, Finding},
-    notices, runners,
+    notices, runners, services,
 };
 use project::{record::Record, restrictions::IN_EFFECT};
 use serde::{Serialize, de::DeserializeOwned};
@@ -44,7 +44,8 @@ struct Report {
     tools: BTreeMap<SkillKey, Tools>,
     /// Absent if they are unknown, or the caller may not read them.
     runners: Option<Vec<RunnerStatus>>,
-    /// The channels and the destinations that do not work.
+    /// The services, channels and destinations that do not work.
+    services: Vec<Finding>,
     channels: Vec<Finding>,
     notifications: Vec<Finding>,
     /// Absent if the context has no access to the log.
@@ -141,6 +142,7 @@ async fn print_report(global: &GlobalArgs) -> Result<(), Failure> {
         has_incomplete_edit: bundle.is_some_and(|it| it.pending.is_some()),
         tools,
         runners: runners::list(api).await,
+        services: services::findings(api).await.unwrap_or_else(|it| vec![it]),
         channels: channels::findings(api, &global.context()?).await,
         notifications,
         backup: backup::summary(&global.context()?).await,
@@ -206,6 +208,7 @@ impl Report {
         }
         lines.extend(self.render_tools(screen));
         for (topic, findings) in [
+            ("service", self.services.as_slice()),
             ("channel", self.channels.as_slice()),
             ("notices", self.notifications.as_slice()),
             ("backup", self.backup.as_slice()),

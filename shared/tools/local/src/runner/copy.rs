@@ -112,6 +112,11 @@ impl ProjectCopy {
         bridge::path_guard::anchors(root.as_deref())
     }
 
+    pub fn is_personal(&self, name: &SkillKey) -> bool {
+        self.entry(name)
+            .is_some_and(|it| !it.tool.personal.is_off())
+    }
+
     /// Returns whether an applied tool is for this runner to serve.
     pub fn is_responsible(&self, name: &SkillKey, tool: &RecordedTool) -> bool {
         let own = self.entry(name).filter(|it| it.digest() == tool.entry);

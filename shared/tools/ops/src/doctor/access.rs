@@ -54,7 +54,7 @@ pub async fn check(
         };
         match api.current_principal().await {
             Ok(_) => access.identities.push((name.clone(), None)),
-            Err(Failure::Rejected(rejection)) => {
+            Err(Failure::Rejected(rejection)) if rejection.status < 500 => {
                 access
                     .identities
                     .push((name.clone(), Some(rejection.detail)));

@@ -164,6 +164,10 @@ pub fn evaluate(probes: &[Probe]) -> Vec<Finding> {
                 format!("{service_name} at {url} is not ready: {}", reasons.join("; ")),
                 "see the broker checks in this report, and the service's log for details",
             ),
+            Reply::Unrecognized(status @ (502 | 504)) => Finding::problem(
+                format!("the proxy at {url} cannot reach {service_name} (status {status})"),
+                "check that intake and the projector are running, and that the proxy has their addresses",
+            ),
             Reply::Unrecognized(status) => Finding::problem(
                 format!(
                     "expected {service_name} at {url}, but a different server responded (status {status})"

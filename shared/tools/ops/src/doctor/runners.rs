@@ -29,7 +29,7 @@ pub async fn list(api: &Api) -> Option<Vec<RunnerStatus>> {
 }
 
 pub fn evaluate(runners: &[RunnerStatus]) -> Vec<Finding> {
-    let mut findings = Vec::new();
+    let mut findings = Vec::from_iter(compare_keys(runners));
     for runner in runners {
         for (name, tool) in &runner.tools {
             let Some(text) = tool.describe(name) else {
@@ -52,4 +52,19 @@ pub fn evaluate(runners: &[RunnerStatus]) -> Vec<Finding> {
         }
     }
     findings
+}
+
+/// Each runner must be able to decrypt what any other one encrypts.
+fn compare_keys(runners: &[RunnerStatus]) -> Option<Finding> {
+    let with_keys = || {
+        runners
+            .iter()
+            .filter_map(|it| Some((&it.host, it.credential_keys.as_ref()?)))
+    };
+    with_keys().find_map(|(writer, keys)| {
+        let key = keys.first()?;
+        let (reader, _) = with_keys().find(|it| !it.1.contains(key))?;
+        let text = format!("the runner on {reader} lacks the credentials key of the runner on {writer}, so users would have to reconnect their accounts");
+        Some(Finding::problem(sanitize_text(&text), "give all runners the same `CONTROL_PLANE_CREDENTIALS_KEY_FILE`"))
+    })
 }

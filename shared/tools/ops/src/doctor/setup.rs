@@ -45,6 +45,8 @@ pub struct Setup {
     /// The control plane's data directory, if it is on this machine.
     pub directory: Option<PathBuf>,
     pub broker: BrokerSettings,
+    /// Makes the checks skip their queries.
+    pub is_api_failing: bool,
 }
 
 impl Setup {
@@ -76,12 +78,16 @@ impl Setup {
             directory: local_file("settings.json").and_then(|file| Some(file.parent()?.to_owned())),
             services,
             context,
+            is_api_failing: false,
         })
     }
 
     /// Returns an HTTP client for the context's only identity, or else for the one with this name.
     pub fn api(&self, identity: &str) -> Option<Api> {
-        let context = self.context.as_ref()?;
+        let context = self
+            .context
+            .as_ref()
+            .filter(|_context| !self.is_api_failing)?;
         let identity = context.select_identity(None, identity).ok()?;
         Api::for_identity(context, identity, ApiTransport::Http).ok()
     }

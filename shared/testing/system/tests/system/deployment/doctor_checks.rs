@@ -374,3 +374,20 @@ async fn streams_and_users_are_checked_on_a_broker_without_services() {
         "passed with 1 warning",
     ]);
 }
+
+#[test]
+fn runners_must_be_able_to_read_each_others_credentials() {
+    let findings = |keys: [&[&str]; 2]| {
+        let runners = keys.map(|it| {
+            let status = serde_json::json!({ "host": it.concat(), "tools": {}, "places": {}, "credentialKeys": it });
+            serde_json::from_value(status).unwrap()
+        });
+        ops::doctor::runners::evaluate(&runners)
+    };
+    assert_eq!(findings([&["old", "new"], &["new", "old"]]), []);
+    let text = &findings([&["old"], &["new", "old"]])[0].text;
+    assert!(
+        text.starts_with("the runner on old lacks the credentials key"),
+        "{text}"
+    );
+}

@@ -1,0 +1,59 @@
+//! Reports the services of which no replica is connected to the broker. It needs only the API.
+
+use std::time::Duration;
+
+use client::api::Api;
+use contracts::{
+    event::Service,
+    operations::health::{GetOutput, ServiceHealth, ServiceState},
+    registry::OperationName,
+    wording::sanitize_text,
+};
+use serde_json::json;
+use tokio::time::timeout;
+
+use super::finding::Finding;
+
+/// Longer than the API waits for the log.
+const TIMEOUT: Duration = Duration::from_secs(20);
+
+/// Fails if the API cannot read the log, in which case every other query would also fail, and slowly. Returns nothing if the
+/// caller may not ask.
+pub async fn findings(api: &Api) -> Result<Vec<Finding>, Finding> {
+    let input = json!({});
+    let health = timeout(
+        TIMEOUT,
+        api.call::<GetOutput>(OperationName::HealthGet, &input),
+    );
+    let cause = match health.await {
+        Ok(Ok(health)) => return Ok(health.services.iter().filter_map(evaluate).collect()),
+        Ok(Err(failure)) if failure.status().is_none_or(|it| it < 500) => return Ok(Vec::new()),
+        Ok(Err(failure)) => sanitize_text(&failure.chain()),
+        Err(_) => format!("no response within {} s", TIMEOUT.as_secs()),
+    };
+    Err(Finding::problem(
+        format!(
+            "the API cannot report its state, so the checks that need it were skipped: {cause}"
+        ),
+        "check that the broker and the projector are running",
+    ))
+}
+
+fn evaluate(health: &ServiceHealth) -> Option<Finding> {
+    let name = sanitize_text(&health.service);
+    if let Some(reasons) = health.reasons.as_ref().filter(|it| !it.is_empty()) {
+        let reasons: Vec<_> = reasons.values().map(|it| sanitize_text(it)).collect();
+        let text = format!("the {name} is not ready: {}", reasons.join("; "));
+        return Some(Finding::problem(
+            text,
+            "check the broker, and the service's log",
+        ));
+    }
+    // The notifier is optional, and has its own check.
+    (health.state == ServiceState::Away && name != Service::Notifier.as_str()).then(|| {
+        Finding::problem(
+            format!("no {name} is connected to the broker, so its work waits"),
+            format!("start `controlplane service {name}`, or see its log"),
+        )
+    })
+}
