@@ -14,7 +14,7 @@ use super::{
 /// workspace to twice this amount, so that a busy colleague cannot shut it out.
 const BURST: Duration = Duration::from_secs(1);
 
-/// Replicas that admit a burst at the same time exceed the quota together. The caller makes up for this much of it.
+/// Replicas that admit a burst at the same time exceed the quota together. Later requests wait for this much of the excess.
 const DEBT_MAX: Duration = Duration::from_secs(5);
 
 /// A principal is busy if it uses more than its workspace's quota divided by this number.
