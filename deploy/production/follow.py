@@ -59,7 +59,7 @@ COPY_PROJECT = re.compile(r"^for host in n1 n2; do rsync (.*) project/ \$host:(\
 HELLO = {"steps": [{"id": "hello", "uses": "core.echo/echo", "with": {"message": "hello"}}]}
 # Packages preinstalled on each host, in addition to minimal Debian. They include those that the page installs from
 # Debian, because the hosts cannot reach a mirror.
-SYSTEM = "ca-certificates,dbus,nginx-light,openssl,python3-minimal,rsync,systemd,systemd-sysv"
+SYSTEM = "ca-certificates,dbus,nginx-light,openssl,python3,rsync,systemd,systemd-sysv"
 RELEASE = "bookworm"
 TOOLS = ("debootstrap", "systemd-nspawn", "ip", "nsenter", "openssl")
 BOOT_WITHIN_S = 60
