@@ -89,7 +89,11 @@ class Ingress:
 
     def read_notes(self, tokens: Json) -> None:
         call = {"jsonrpc": "2.0", "id": 1, "method": "tools/call", "params": {"name": "notes__read", "arguments": {}}}
-        result = self.post("/mcp", call, tokens["access_token"])
+        deadline = time.monotonic() + WITHIN_S
+        # A call is pending until another runner has taken over from a killed one.
+        while "NOT EXECUTED YET" in (result := self.post("/mcp", call, tokens["access_token"])):
+            if time.monotonic() > deadline:
+                break
         if "notes of ann" not in result:
             raise Failed(f"the call did not use the personal account: {result}")
 

@@ -103,6 +103,9 @@ class Engine:
         for name, value in (variables | found.variables | container.variables).items():
             options += ["--setenv", name, value]
         options += ["--dir", "/tmp", "--dir", found.directory, "--chdir", found.directory]
+        if words[0].endswith("tini"):
+            # It starts a process group of its own, which would outlive the container.
+            options.append("--unshare-pid")
         if container.is_read_only:
             options += ["--remount-ro", "/"]
         return container.place.command(["bwrap", *options, *words])
