@@ -13,7 +13,7 @@ use contracts::{
     subject::AggregateId,
 };
 use domain::{catalogue::Catalogue, execution::Execution};
-use edge::access;
+use edge::{access, http::admission::Caller};
 use host::{
     incident::{self, Incident},
     invariant,
@@ -38,6 +38,27 @@ pub(crate) struct Call<'a> {
     /// Whether the request has its own span. If the request starts a new trace, that span is the root.
     pub has_own_span: bool,
     pub received: Instant,
+}
+
+impl<'a> Call<'a> {
+    /// Describes a request that something other than a token has authenticated. It starts a new trace.
+    pub fn preauthenticated(
+        intake: &'a Intake,
+        operation: OperationName,
+        caller: &'a Caller,
+        principal: &'a Principal,
+    ) -> Self {
+        Self {
+            intake,
+            operation,
+            principal,
+            headers: &caller.headers,
+            traceparent: None,
+            tracestate: None,
+            has_own_span: true,
+            received: Instant::now(),
+        }
+    }
 }
 
 impl Call<'_> {

@@ -25,7 +25,6 @@ use edge::http::{
     body,
 };
 use serde_json::Value;
-use tokio::time::Instant;
 
 use super::token_output;
 use crate::{call::Call, state::Intake};
@@ -96,16 +95,12 @@ async fn exchange(intake: &Intake, invitation: &Invitation) -> Result<TokenOutpu
     let owner = owner.filter(|_owner| now < *expires_at).ok_or_else(ended)?;
     let caller = Caller::preauthenticated(Preauthenticated(owner)).in_lane(Lane::Control);
     let admitted = intake.authenticator.admit(&caller).await?;
-    let call = Call {
+    let call = Call::preauthenticated(
         intake,
-        operation: OperationName::PrincipalRotate,
-        principal: &admitted.principal,
-        headers: &caller.headers,
-        traceparent: None,
-        tracestate: None,
-        has_own_span: true,
-        received: Instant::now(),
-    };
+        OperationName::PrincipalRotate,
+        &caller,
+        &admitted.principal,
+    );
     let secret = token(intake.host.ambient.random_bytes());
     let hash = token_hash(&secret);
     let aggregate = AggregateId::principal(workspace.clone(), id);

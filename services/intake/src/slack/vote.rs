@@ -11,7 +11,6 @@ use domain::{
 };
 use edge::http::admission::{Caller, Preauthenticated};
 use serde_json::json;
-use tokio::time::Instant;
 
 use super::{click::Click, source::Source};
 use crate::{
@@ -30,16 +29,7 @@ pub async fn cast(
         Caller::preauthenticated(Preauthenticated(voter)).in_lane(quota::lane(click.operation));
     let admitted = intake.authenticator.admit(&caller).await;
     let admitted = admitted.map_err(|it| it.problem().clone())?;
-    let call = Call {
-        intake,
-        operation: click.operation,
-        principal: &admitted.principal,
-        headers: &caller.headers,
-        traceparent: None,
-        tracestate: None,
-        has_own_span: true,
-        received: Instant::now(),
-    };
+    let call = Call::preauthenticated(intake, click.operation, &caller, &admitted.principal);
     let command = vote(&call, click, is_retry);
     call.contain(Some(click.target.execution_id), command).await
 }
