@@ -1,5 +1,5 @@
 //! The remote MCP servers and HTTP APIs that an administrator connects in the console. The endpoint authorizes and
-//! validates each request, and passes it to the process that hosts the bridges.
+//! validates each request, and passes it to `up`, which has the signing key.
 //!
 //! Nothing in a request can specify a command, a variable or a file on this machine.
 //!
@@ -45,7 +45,7 @@ pub struct Endpoint {
 
 type Reply = oneshot::Sender<Result<Option<Positions>, Rejection>>;
 
-/// What the host of the bridges must do.
+/// What `up` must do.
 pub enum Request {
     List(oneshot::Sender<Vec<Summary>>),
     Add(Box<Discovered>, Caller, Reply),

@@ -20,7 +20,13 @@ mod sign_ins;
 mod token;
 mod user;
 
-use std::{path::Path, sync::Arc};
+use std::{
+    path::Path,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
+};
 
 use auth::{
     identity::{Providers, mcp::AuthorizationServers},
@@ -28,10 +34,10 @@ use auth::{
 };
 use axum::{
     Json, Router,
-    extract::State,
+    extract::{Request, State},
     http::{HeaderMap, HeaderValue, header::CACHE_CONTROL},
-    middleware::map_response,
-    response::Response,
+    middleware::{Next, from_fn_with_state, map_response},
+    response::{IntoResponse as _, Response},
     routing::{delete, get, post},
 };
 use client::{api::TokenClient, failure::Failure};
@@ -46,7 +52,7 @@ use serde_json::{Value, json};
 use shared_state::Store;
 use tokio_util::sync::CancellationToken;
 
-use self::{expiring::Expiring, sign_ins::SignIns};
+use self::{error::ErrorCode, expiring::Expiring, sign_ins::SignIns};
 use crate::session_key::SessionKey;
 
 const TOKEN: &str = "/oauth/token";
@@ -56,11 +62,14 @@ const REVOKE: &str = "/oauth/revoke";
 /// The only scope. Other requested scopes are ignored (RFC 6749, section 3.3).
 const SCOPE: &str = "mcp";
 
+const WRONG_KEY: &str = "this gateway does not have the session key of the other services: give it their key, and restart it";
+
 /// Replicas with the same key and the same store act as one server.
 pub struct Server {
     pub api: TokenClient,
     pub address: Address,
     key: Arc<SessionKey>,
+    has_wrong_key: AtomicBool,
     providers: Option<Providers>,
     /// The open consent pages, by the code that they display.
     prompts: Expiring<consent::Prompt>,
@@ -86,6 +95,7 @@ impl Server {
             api,
             address,
             key,
+            has_wrong_key: AtomicBool::new(false),
             providers: providers.transpose().map_err(anyhow::Error::new)?,
             prompts: Expiring::new(store, "prompts"),
             codes: Expiring::new(store, "codes"),
@@ -96,6 +106,18 @@ impl Server {
     /// Moves the sign-ins out of the file in which releases before 0.4.0 kept them, if it exists.
     pub async fn import_sign_ins(&self, file: &Path) -> Result<(), Failure> {
         Ok(self.sign_ins.import(file).await?)
+    }
+
+    /// With the wrong key, valid tokens look forged. Rejecting them would sign their clients out.
+    pub fn set_wrong_key(&self, is_wrong: bool) {
+        self.has_wrong_key.store(is_wrong, Ordering::Relaxed);
+    }
+
+    pub fn check_key(&self) -> Result<(), &'static str> {
+        if self.has_wrong_key.load(Ordering::Relaxed) {
+            return Err(WRONG_KEY);
+        }
+        Ok(())
     }
 
     pub fn routes(self: Arc<Self>, stop: CancellationToken) -> Router {
@@ -110,6 +132,7 @@ impl Server {
             .route("/oauth/clients/{id}", delete(listing::sign_out))
             .merge(consent::routes(stop))
             .merge(for_clients)
+            .route_layer(from_fn_with_state(Arc::clone(&self), require_key))
             .layer(map_response(async |mut response: Response| {
                 response
                     .headers_mut()
@@ -162,6 +185,15 @@ impl Issuer for Server {
         path: &'a str,
     ) -> BoxFuture<'a, Result<String, TokenError>> {
         Box::pin(token::exchange(self, token, path))
+    }
+}
+
+async fn require_key(State(server): State<Arc<Server>>, request: Request, next: Next) -> Response {
+    match server.check_key() {
+        Ok(()) => next.run(request).await,
+        Err(reason) => ErrorCode::TemporarilyUnavailable
+            .because(reason)
+            .into_response(),
     }
 }
 

@@ -92,6 +92,8 @@ pub const OUTCOME_TIMEOUT: Duration = Duration::from_secs(10);
 /// Starts intake.
 pub async fn start(host: Arc<Host>, config: Config) -> anyhow::Result<Work> {
     let principals = config.principals()?.with_log(Arc::clone(&host)).await;
+    let replica = edge::replica::describe(Service::Intake.as_str(), principals.seal());
+    let reports = edge::replica::report(Arc::clone(&host), replica);
     let authenticator =
         Authenticator::new(principals, Limits::default(), Arc::clone(&host.ambient));
     let intake = Intake::new(
@@ -118,7 +120,7 @@ pub async fn start(host: Arc<Host>, config: Config) -> anyhow::Result<Work> {
             let principals = principal::file::record_changes(Arc::clone(&intake));
             let inbox = inbox::run(options, Arc::clone(&intake));
             let usage = async {
-                quota::sharing::run(&intake.host, &intake.quotas).await;
+                tokio::join!(quota::sharing::run(&intake.host, &intake.quotas), reports);
                 Ok(())
             };
             tokio::try_join!(requests, inbox, schedules, principals, usage)?;

@@ -1,134 +1,167 @@
-//! Responds to the check-ins of runners, and remembers their last reports. Each replica receives all check-ins.
+//! Responds to the check-ins of runners and services, and remembers their last reports. Each replica receives all of them.
+
+mod reports;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    sync::{Arc, Mutex},
+    sync::Arc,
     time::Duration,
 };
 
+use auth::seal::Seal;
 use compiler::skills::EntryPoint;
 use contracts::{
     canonical::Digest,
-    ids::{SkillKey, WorkspaceId},
-    operations::health::RunnerStatus,
+    event::Service,
+    ids::{ChannelName, SkillKey, WorkspaceId},
+    operations::health::{ReplicaStatus, RunnerStatus},
     position::{Position, Positions, StreamId},
-    runner::{Applied, AppliedTool, CHECK_IN_INTERVAL, CHECK_IN_ROOT, CheckIn, RecordedTool},
+    principal::CHANNEL_PREFIX,
+    runner::{
+        Applied, AppliedChannel, AppliedTool, CHECK_IN_INTERVAL, CHECK_IN_ROOT, CheckIn, GATEWAY,
+        REPLICA_ROOT, RecordedTool,
+    },
 };
-use domain::catalogue::Catalogue;
+use domain::{catalogue::Catalogue, principal::directory::Entry};
 use journal::{
     format_error_chain,
     request::{Incoming, Reply},
 };
-use serde::Deserialize as _;
+use serde::de::DeserializeOwned;
 use tokio::{
     task::JoinSet,
-    time::{Instant, timeout},
+    time::{Instant, sleep, timeout},
 };
 
-use crate::{mutex::lock, query_context::Api};
-
-/// A runner is forgotten once it has missed two check-ins.
-const REPORT_LIFETIME: Duration = Duration::from_secs(25);
+use self::reports::Reports;
+use crate::query_context::Api;
 
 const CHECK_IN_BYTES_MAX: usize = 256 * 1024;
-
-/// The limit for one workspace. A further runner is served, but not listed.
-const REPORTS_MAX: usize = 64;
 
 /// Beyond this number of waiting check-ins, a further one gets its response at once.
 const WAITING_MAX: usize = 1024;
 
-pub struct Runners {
-    reports: Mutex<BTreeMap<WorkspaceId, BTreeMap<Digest, Report>>>,
-    started_at: Instant,
+/// A gateway takes the first response. If only this replica has the wrong session key, another one is therefore faster.
+const KEY_MISMATCH_DELAY: Duration = Duration::from_secs(1);
+
+pub struct CheckIns {
+    own: ReplicaStatus,
+    runners: Reports<RunnerStatus>,
+    replicas: Reports<ReplicaStatus>,
 }
 
-struct Report {
-    status: RunnerStatus,
-    received_at: Instant,
+/// What a check-in asks for.
+struct Question {
+    workspace: WorkspaceId,
+    known: Option<u64>,
+    lacks_session_key: bool,
 }
 
-impl Default for Runners {
-    fn default() -> Self {
+impl CheckIns {
+    pub fn new(session_key: Option<&Seal>) -> Self {
         Self {
-            reports: Mutex::default(),
-            started_at: Instant::now(),
+            own: edge::replica::describe(Service::Projector.as_str(), session_key),
+            runners: Reports::new(),
+            replicas: Reports::new(),
         }
     }
-}
 
-impl Runners {
     /// Returns `None` if this process is too new to know that there are none.
-    pub fn of(&self, workspace: &WorkspaceId) -> Option<Vec<RunnerStatus>> {
-        let all = lock(&self.reports);
-        let reports = all.get(workspace).into_iter().flat_map(BTreeMap::values);
-        let current = reports.filter(|it| it.is_current());
-        let mut runners: Vec<_> = current.map(|it| it.status.clone()).collect();
+    pub fn runners(&self, workspace: &WorkspaceId) -> Option<Vec<RunnerStatus>> {
+        let mut runners = self.runners.of(workspace)?;
         runners.sort_by(|one, other| one.host.cmp(&other.host));
-        let is_known = all.contains_key(workspace) || self.started_at.elapsed() > REPORT_LIFETIME;
-        is_known.then_some(runners)
+        Some(runners)
     }
 
-    fn record(&self, workspace: &WorkspaceId, id: Digest, status: Option<RunnerStatus>) {
-        let mut all = lock(&self.reports);
-        let reports = all.entry(workspace.clone()).or_default();
-        reports.retain(|known, it| *known != id && it.is_current());
-        if let Some(status) = status
-            && reports.len() < REPORTS_MAX
-        {
-            let received_at = Instant::now();
-            reports.insert(
-                id,
-                Report {
-                    status,
-                    received_at,
-                },
-            );
+    /// Returns all replicas, without the channels of other workspaces.
+    pub fn replicas(&self, workspace: &WorkspaceId) -> Vec<ReplicaStatus> {
+        let mut replicas = Vec::new();
+        for (own, mut status) in self.replicas.all() {
+            if own != *workspace {
+                status.channels = None;
+            }
+            replicas.push(status);
+        }
+        replicas.sort_by_key(|it| (it.service.clone(), it.host.clone()));
+        replicas
+    }
+
+    fn record_runner(&self, workspace: WorkspaceId, check_in: CheckIn<RunnerStatus>) -> Question {
+        self.runners
+            .record(&workspace, check_in.id, check_in.status);
+        Question {
+            workspace,
+            known: check_in.known,
+            lacks_session_key: false,
         }
     }
-}
 
-impl Report {
-    fn is_current(&self) -> bool {
-        self.received_at.elapsed() < REPORT_LIFETIME
+    fn record_replica(&self, workspace: WorkspaceId, check_in: CheckIn<ReplicaStatus>) -> Question {
+        let lacks_session_key = check_in
+            .status
+            .as_ref()
+            .is_some_and(|it| !self.own.has_key_of(it));
+        self.replicas
+            .record(&workspace, check_in.id, check_in.status);
+        Question {
+            workspace,
+            known: check_in.known,
+            lacks_session_key,
+        }
     }
 }
 
 /// Serves check-ins until the service stops.
-pub async fn serve(api: Arc<Api>) {
+pub async fn serve(api: &Arc<Api>) {
+    let runners = format!("{CHECK_IN_ROOT}.*");
+    let replicas = format!("{REPLICA_ROOT}.*.*");
+    tokio::join!(
+        serve_subject(api, &runners, CheckIns::record_runner),
+        serve_subject(api, &replicas, CheckIns::record_replica),
+        edge::replica::report(Arc::clone(&api.host), api.check_ins.own.clone()),
+    );
+}
+
+async fn serve_subject<Status: DeserializeOwned>(
+    api: &Arc<Api>,
+    subject: &str,
+    record: fn(&CheckIns, WorkspaceId, CheckIn<Status>) -> Question,
+) {
     let host = &api.host;
-    let queue = format!("runners-{}", host.incarnation);
-    let subject = format!("{CHECK_IN_ROOT}.*");
-    let mut requests = match host.journal.serve(&subject, &queue).await {
+    let queue = format!("check-ins-{}", host.incarnation);
+    let mut requests = match host.journal.serve(subject, &queue).await {
         Ok(requests) => requests,
         Err(error) => {
             let reason = format_error_chain(&error);
-            return tracing::warn!(reason, "cannot subscribe to the check-ins of runners");
+            return tracing::warn!(reason, subject, "cannot subscribe to check-ins");
         }
     };
     let mut waiting = JoinSet::new();
     while let Some(Some(incoming)) = host.shutdown.run_until_cancelled(requests.next()).await {
         while waiting.try_join_next().is_some() {}
-        let Some((workspace, check_in)) = parse(&incoming) else {
+        let recorded =
+            parse(&incoming).map(|(workspace, it)| record(&api.check_ins, workspace, it));
+        let Some(mut question) = recorded else {
             tracing::warn!(subject = incoming.subject, "ignored an invalid check-in");
             continue;
         };
-        let is_leaving = check_in.status.is_none();
-        api.runners.record(&workspace, check_in.id, check_in.status);
-        let api = Arc::clone(&api);
-        if is_leaving || waiting.len() >= WAITING_MAX {
-            respond(api, incoming, workspace, None).await;
+        if !expects_response(&incoming.subject) {
+            continue;
+        }
+        if waiting.len() >= WAITING_MAX {
+            question.known = None;
+            respond(Arc::clone(api), incoming, question).await;
         } else {
-            waiting.spawn(respond(api, incoming, workspace, check_in.known));
+            waiting.spawn(respond(Arc::clone(api), incoming, question));
         }
     }
     requests.drain().await;
-    // Their runners then check in with the remaining replicas.
+    // Their senders then check in with the remaining replicas.
     while waiting.join_next().await.is_some() {}
 }
 
 /// The workspace is taken from the subject, which is protected by broker permissions.
-fn parse(incoming: &Incoming) -> Option<(WorkspaceId, CheckIn)> {
+fn parse<Status: DeserializeOwned>(incoming: &Incoming) -> Option<(WorkspaceId, CheckIn<Status>)> {
     if incoming.payload.len() > CHECK_IN_BYTES_MAX {
         return None;
     }
@@ -136,11 +169,16 @@ fn parse(incoming: &Incoming) -> Option<(WorkspaceId, CheckIn)> {
     Some((workspace, serde_json::from_slice(&incoming.payload).ok()?))
 }
 
-/// A runner that gets no response checks in again.
-async fn respond(api: Arc<Api>, incoming: Incoming, workspace: WorkspaceId, known: Option<u64>) {
+fn expects_response(subject: &str) -> bool {
+    let rest = subject.strip_prefix(REPLICA_ROOT);
+    rest.is_none_or(|it| it.split('.').nth(1) == Some(GATEWAY))
+}
+
+/// A process that gets no response checks in again.
+async fn respond(api: Arc<Api>, incoming: Incoming, question: Question) {
     let confirm = || api.host.catalogue.catalogue_since(Instant::now());
     let mut catalogue = confirm().await;
-    if let Some(sequence) = known
+    if let Some(sequence) = question.known
         && catalogue.as_ref().is_ok_and(|it| it.sequence() == sequence)
     {
         let mut next = Positions::start();
@@ -153,24 +191,66 @@ async fn respond(api: Arc<Api>, incoming: Incoming, workspace: WorkspaceId, know
         catalogue = confirm().await;
     }
     let Ok(catalogue) = catalogue else { return };
+    let applied = Applied {
+        sequence: catalogue.sequence(),
+        tools: applied_tools(&catalogue, &question.workspace),
+        channels: applied_channels(&catalogue, &question.workspace),
+        lacks_session_key: question.lacks_session_key,
+    };
+    if question.lacks_session_key {
+        sleep(KEY_MISMATCH_DELAY).await;
+    }
     let reply = Reply {
         headers: Vec::new(),
-        payload: serde_json::json!(applied(&catalogue, &workspace))
-            .to_string()
-            .into(),
+        payload: serde_json::json!(applied).to_string().into(),
     };
     if let Err(error) = incoming.respond(reply).await {
         let reason = format_error_chain(&error);
-        tracing::warn!(reason, "cannot respond to a runner");
+        tracing::warn!(reason, "cannot respond to a check-in");
     }
 }
 
-fn applied(catalogue: &Catalogue, workspace: &WorkspaceId) -> Applied {
+/// Returns one section of the project's record in the active policy.
+fn recorded<T: DeserializeOwned + Default>(
+    catalogue: &Catalogue,
+    workspace: &WorkspaceId,
+    section: &str,
+) -> T {
     let policy = catalogue.active_policy(workspace);
-    let recorded = policy.and_then(|it| it.bundle.project.as_ref()?.get("tools"));
-    let recorded = recorded.and_then(|it| BTreeMap::<SkillKey, RecordedTool>::deserialize(it).ok());
+    let recorded = policy.and_then(|it| it.bundle.project.as_ref()?.get(section));
+    recorded
+        .and_then(|it| T::deserialize(it).ok())
+        .unwrap_or_default()
+}
+
+fn applied_channels(
+    catalogue: &Catalogue,
+    workspace: &WorkspaceId,
+) -> BTreeMap<ChannelName, AppliedChannel> {
+    let entries: BTreeMap<ChannelName, Digest> = recorded(catalogue, workspace, "channels");
+    let mut channels = BTreeMap::new();
+    for (name, entry) in entries {
+        let id = format!("{CHANNEL_PREFIX}{name}").parse().ok();
+        let principal = id.and_then(|it| catalogue.principals().get(workspace, &it));
+        let has_principal = principal.is_some_and(Entry::is_active);
+        channels.insert(
+            name,
+            AppliedChannel {
+                entry,
+                has_principal,
+            },
+        );
+    }
+    channels
+}
+
+fn applied_tools(
+    catalogue: &Catalogue,
+    workspace: &WorkspaceId,
+) -> BTreeMap<SkillKey, AppliedTool> {
+    let entries: BTreeMap<SkillKey, RecordedTool> = recorded(catalogue, workspace, "tools");
     let mut tools = BTreeMap::new();
-    for (name, recorded) in recorded.unwrap_or_default() {
+    for (name, recorded) in entries {
         let versions = recorded
             .skills
             .iter()
@@ -190,8 +270,5 @@ fn applied(catalogue: &Catalogue, workspace: &WorkspaceId) -> Applied {
             );
         }
     }
-    Applied {
-        sequence: catalogue.sequence(),
-        tools,
-    }
+    tools
 }

@@ -20,7 +20,7 @@
 //! * [`ownership`], [`payload_access`]: which executions and payloads a caller can see
 //! * `secrets`: loads the secrets that views mask
 //! * [`limiter`]: concurrency limits; `mutex`: locks that ignore poisoning
-//! * [`workers`]: whether a worker is connected for a skill; `runners`: the check-ins of a project's runners
+//! * [`workers`]: whether a worker is connected for a skill; `check_ins`: the reports of runners and replicas
 //! * `external_planners`: whether an external planner is connected
 //! * [`api`], [`query`], [`log`], [`query_response`]: HTTP queries; `query_context`: their shared state
 //! * [`console`]: the web console's files
@@ -29,6 +29,7 @@
 pub mod api;
 pub mod archiver;
 mod backup;
+mod check_ins;
 mod comparisons;
 pub mod console;
 pub mod database;
@@ -53,7 +54,6 @@ pub mod query;
 mod query_context;
 pub mod query_response;
 pub mod read_position;
-mod runners;
 mod search_index;
 mod search_terms;
 mod secrets;
@@ -149,13 +149,9 @@ pub async fn start(host: Arc<Host>, config: Config) -> anyhow::Result<Work> {
         // Nothing waits for this task, so PostgreSQL cannot delay queries, archiving or shutdown.
         tokio::spawn(postgres.run(positions.clone()));
     }
+    let check_ins = check_ins::CheckIns::new(principals.seal());
     let authenticator =
         Authenticator::new(principals, Limits::default(), Arc::clone(&host.ambient));
-    let progress = {
-        let feeds = Arc::clone(&feeds);
-        let host = Arc::clone(&host);
-        async move { feeds.progress.receive(&host).await }
-    };
     let api = Arc::new(Api {
         authenticator: Arc::clone(&authenticator),
         host: Arc::clone(&host),
@@ -165,7 +161,7 @@ pub async fn start(host: Arc<Host>, config: Config) -> anyhow::Result<Work> {
         search_index,
         engines: Engines::default(),
         workers: Workers::default(),
-        runners: runners::Runners::default(),
+        check_ins,
         signer,
         eraser_status,
         limiter: QueryLimiter::new(api::QUERY_LIMITS),
@@ -185,7 +181,8 @@ pub async fn start(host: Arc<Host>, config: Config) -> anyhow::Result<Work> {
         routes: routes.merge(browser_routes),
         task: tokio::spawn(async move {
             let archiving = async {
-                tokio::join!(archiving, progress, runners::serve(api));
+                let progress = api.feeds.progress.receive(&api.host);
+                tokio::join!(archiving, progress, check_ins::serve(&api));
                 Ok(())
             };
             tokio::try_join!(projection.run(), over_nats, archiving)?;

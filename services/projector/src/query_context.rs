@@ -7,8 +7,8 @@ use edge::http::admission::Authenticator;
 use host::process::Host;
 
 use crate::{
-    database::read::Reader, eraser::status::Status, feed::Feeds, limiter::QueryLimiter,
-    query::policy::engines::Engines, read_position::ReadPosition, runners::Runners,
+    check_ins::CheckIns, database::read::Reader, eraser::status::Status, feed::Feeds,
+    limiter::QueryLimiter, query::policy::engines::Engines, read_position::ReadPosition,
     search_index::SearchIndex, workers::Workers,
 };
 
@@ -22,7 +22,7 @@ pub struct Api {
     pub feeds: Arc<Feeds>,
     pub engines: Engines,
     pub workers: Workers,
-    pub runners: Runners,
+    pub check_ins: CheckIns,
     /// The signer of the log's checkpoints, if one is configured.
     pub signer: Option<CheckpointSigner>,
     pub eraser_status: Arc<Status>,

@@ -388,24 +388,30 @@ class ChannelCheck(Check):
         self.processes.until(bridge, log, "/channels/telegram", starts + 1)
         self.converse(telegram("say two"), "not linked")
         self.converse(telegram("say two", 2), "it: two")
-        self.processes.forget(bridge)
+        self.unreported = telegram("unreported words", 2)
+        with self.remote.changed:
+            self.send(self.unreported)
+            self.processes.forget(bridge)
 
-    def gateway(self, name: str) -> tuple[subprocess.Popen[bytes], str]:
+    def gateway(self, name: str, project: str = "served.yaml", ready: str = "/channels/telegram") -> tuple[subprocess.Popen[bytes], str]:
         data = self.root / ".control-plane"
         context = json.loads((data / "context.json").read_text())
         address, log = self.root / f"{name}.address", self.root / f"{name}.log"
         command = [
-            "controlplane", "service", "gateway", "--listen=0", f"--address-file={address}", "--project=served.yaml",
+            "controlplane", "service", "gateway", "--listen=0", f"--address-file={address}", f"--project={project}",
             f"--url={context['url']}", f"--nats-url={context['natsUrl']}", f"--workspace={context['workspace']}",
             f"--nats-password-file={data}/secrets/gateway.password", f"--session-key-file={data}/secrets/sessions.key",
         ]  # fmt: skip
         gateway = self.processes.start(command, log, cwd=self.root, env=self.env)
-        self.processes.until(gateway, log, "/channels/telegram")
+        self.processes.until(gateway, log, ready)
+        self.processes.until(gateway, log, "the gateway is running")
         return gateway, f"http://{address.read_text().strip()}"
 
     def replicas(self) -> None:
-        shutil.rmtree(self.root / ".control-plane-private")
+        for token in (self.root / ".control-plane-private").glob("*.token"):
+            token.unlink()
         first, self.url = self.gateway("first")
+        self.remote.post(self.unreported.thread, "not understood")
         # This gateway therefore has the turn to report.
         self.converse(telegram("unknown words", 2), "not understood")
         _, other = self.gateway("second")
@@ -420,6 +426,30 @@ class ChannelCheck(Check):
             statuses = self.remote.matching(delivery.thread, "not understood")
             posts = [it for it in statuses if "repetition" not in str(it)]
             expect(len(posts) == 1, "a status was posted twice", str(posts))
+
+    def outdated_replica(self) -> None:
+        (self.root / "outdated.yaml").write_text("{}")
+        gateway, url = self.gateway("outdated", "outdated.yaml", "paused")
+        current, self.url = self.url, url
+        self.send(telegram("say four", 2), 503)
+        self.send(replace(telegram("say four", 2), channel="other"), 404)
+        self.url = current
+        problems = json.dumps(self.command("status")["channels"])
+        expect("`outdated.yaml` does not have the applied version" in problems, "it is not reported", problems)
+        gateway.terminate()
+        self.processes.wait(gateway, WITHIN_S)
+
+    def shared_rate(self) -> None:
+        gateway, other = self.gateway("fourth")
+        urls = [self.url, other]
+        # Neither replica receives more than the limit of 30.
+        for number in range(40):
+            self.url = urls[number % 2]
+            self.send(telegram("help", 2))
+        logs = "".join((self.root / f"{it}.log").read_text() for it in ("second", "fourth"))
+        expect("because of the rate limit" in logs, "each replica has its own limit", logs)
+        gateway.terminate()
+        self.processes.wait(gateway, WITHIN_S)
 
     def notifier(self) -> subprocess.Popen[bytes]:
         data = self.root / ".control-plane"
@@ -498,6 +528,8 @@ def main() -> int:
             ("the log replays", check.replay),
             ("a shared control plane runs only the applied channels", check.shared),
             ("gateways need no tokens, post each status once, and replace a killed one", check.replicas),
+            ("an outdated gateway makes senders retry, and is reported", check.outdated_replica),
+            ("gateways share a sender's limit", check.shared_rate),
             ("separate services post the file's approvals, and accept its voters", check.shared_approvals),
         ]
         return 0 if run_parts(parts, check.processes) else 1

@@ -24,7 +24,8 @@ def adapters(names: str) -> list[str]:
 
 
 COVERED = {
-    "agents": [*adapters("mcp bridge"), *commands("mcp bridge skill"), "services/gateway/*"],
+    "agents": [*adapters("mcp bridge"), *commands("mcp bridge skill"), "services/gateway/*",
+               "shared/tools/local/src/gateway_*", "shared/tools/local/src/follower.rs"],
     "api": [*commands("ask inbox"), "shared/core/apidocs/*", "services/gateway/src/proxy.rs"],
     "audit": [*commands("access events evidence replay report trace"), "shared/tools/audit/*",
               "shared/runtime/replay/*"],
@@ -37,13 +38,15 @@ COVERED = {
                    "shared/tools/local/src/demo*", "shared/runtime/telemetry/*", "shared/runtime/warehouse/*",
                    "services/notifier/*"],
     "drafts": [*adapters("drafter"), *commands("drafter"), f"{UP}/drafter.rs"],
-    "gateway": ["services/gateway/*", *adapters("console bridge"), f"{UP}/connections.rs", "shared/core/rules/*"],
+    "gateway": ["services/gateway/*", *adapters("console bridge"), f"{UP}/connections.rs", "shared/core/rules/*",
+                f"{UP}/runner.rs", "shared/tools/local/src/runner*", "shared/tools/project/src/export*"],
     "hook": [*adapters("hook"), *commands("hook"), "shared/core/shell/*"],
     "people": [*commands("hold login schedule user workspace"), "shared/tools/ops/src/users*"],
     "policies": [*commands("approvals execution intent log plan policy skill"), "shared/core/offline/*",
                  "shared/core/masking/*", "shared/core/summary/*", "shared/tools/local/src/skill_project*"],
     "projects": [*adapters("bridge channels"), *commands("bridge log project service status up"), f"{UP}/project*",
                  "shared/tools/local/src/runner*", "shared/tools/ops/src/doctor/runners.rs",
+                 f"{UP}/runner.rs", "shared/tools/local/src/follower.rs",
                  "shared/tools/project/*", "shared/core/rules/*", "shared/core/offline/*", "services/notifier/*"],
     "released": [*commands("restore"), "shared/runtime/replay/*", "shared/runtime/storage/*",
                  "shared/runtime/erasure/*", "shared/tools/ops/src/backup*", f"{UP}/stor*"],

@@ -1,10 +1,11 @@
-//! The requests of a project's runner.
+//! The check-ins of a project's runners and gateways.
 
 use std::time::Duration;
 
 use async_nats::Request;
 use connection::access::ReportedPermissions;
-use contracts::runner::{APPLIED_ROOT, Applied, CHECK_IN_INTERVAL, CHECK_IN_ROOT, CheckIn};
+use contracts::runner::{APPLIED_ROOT, Applied, CHECK_IN_INTERVAL, CheckIn};
+use serde::Serialize;
 
 use crate::Worker;
 
@@ -26,11 +27,10 @@ pub struct Access {
 }
 
 impl Access {
-    pub fn may_check_in(&self) -> bool {
+    pub fn may_check_in(&self, subject: &str) -> bool {
         let workspace = &self.workspace;
         let replies = format!("{APPLIED_ROOT}.{workspace}.*");
-        self.permissions.may_publish(&subject(workspace))
-            && self.permissions.may_subscribe(&replies)
+        self.permissions.may_publish(subject) && self.permissions.may_subscribe(&replies)
     }
 
     /// Returns whether the user can receive the calls of the entry point `nats:<name>`.
@@ -53,21 +53,18 @@ impl Worker {
     /// Returns the first response of any projector. Cancel-safe.
     pub async fn check_in(
         &self,
-        workspace: &str,
-        check_in: &CheckIn,
+        subject: &str,
+        check_in: &CheckIn<impl Serialize + Sync>,
     ) -> Result<Applied, CheckInError> {
         let client = &self.link.client;
         let inbox = client.new_inbox();
         let token = inbox.rsplit('.').next().unwrap_or_default();
+        let workspace = subject.rsplit('.').next().unwrap_or_default();
         let request = Request::new()
             .payload(serde_json::to_vec(check_in)?.into())
             .inbox(format!("{APPLIED_ROOT}.{workspace}.{token}"))
             .timeout(Some(CHECK_IN_INTERVAL + RESPONSE_MARGIN));
-        let response = client.send_request(subject(workspace), request).await?;
+        let response = client.send_request(subject.to_owned(), request).await?;
         Ok(serde_json::from_slice(&response.payload)?)
     }
-}
-
-fn subject(workspace: &str) -> String {
-    format!("{CHECK_IN_ROOT}.{workspace}")
 }

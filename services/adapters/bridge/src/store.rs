@@ -215,6 +215,19 @@ impl Section {
         self.store.place().await?.get(&key).await
     }
 
+    /// Returns whether a value that cannot be read may have been encrypted with a key that only this host lacks.
+    pub async fn may_need_other_key(&self, name: &str) -> Result<bool, StoreError> {
+        // An automatic key that is lost does not come back.
+        if !self.store.key.as_ref().is_some_and(|it| it.is_provided()) {
+            return Ok(false);
+        }
+        self.store
+            .place()
+            .await?
+            .is_undecryptable(&self.key(name))
+            .await
+    }
+
     pub async fn lock(&self) -> Result<Locked, StoreError> {
         let lock = self.store.place().await?.lock(&self.path).await?;
         Ok(Locked {

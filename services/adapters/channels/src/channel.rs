@@ -15,6 +15,7 @@ use contracts::{
 use outbound::{Options, Tls};
 use reqwest::{Client, RequestBuilder, Response, StatusCode};
 use serde_json::Value;
+use shared_state::Store;
 use terminal::screen::{Screen, sanitize_text};
 use tokio::{sync::watch, time::Instant};
 use url::Url;
@@ -54,6 +55,8 @@ pub struct Channel {
     pub(crate) client: Option<Client>,
     pub(crate) users: Rate,
     pub(crate) strangers: Rate,
+    /// Where the replicas count each sender's messages together.
+    pub(crate) rates: Option<Store>,
     /// The responses to messages that were not submitted.
     pub(crate) notices: Rate,
     pub(crate) voters: Option<std::sync::Arc<crate::Voters>>,
@@ -95,6 +98,7 @@ impl Channel {
             users: Rate::new(MESSAGES_PER_SENDER_MAX, settings.users.len()),
             strangers: Rate::new(MESSAGES_PER_SENDER_MAX, STRANGERS_MAX),
             notices: Rate::new(1, NOTICES_MAX),
+            rates: None,
             voters: None,
             recent: watch::Sender::default(),
             warnings: Rate::new(1, WARNINGS_MAX),
@@ -103,6 +107,12 @@ impl Channel {
             settings,
             screen,
         })
+    }
+
+    #[must_use]
+    pub fn with_rates(mut self, store: Option<Store>) -> Self {
+        self.rates = store;
+        self
     }
 
     pub(crate) fn remember(&self, execution: ExecutionId) {

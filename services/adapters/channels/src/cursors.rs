@@ -1,10 +1,14 @@
 //! Where each channel's position in the log is kept.
 
-use std::{fs, io::ErrorKind, path::PathBuf};
+use std::{
+    fs,
+    io::ErrorKind,
+    path::{Path, PathBuf},
+};
 
 use anyhow::Context as _;
 use client::secrets::write_private_json;
-use contracts::{ids::PrincipalId, position::Positions};
+use contracts::position::Positions;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use shared_state::{Lock, Store};
@@ -16,7 +20,13 @@ pub enum Cursors {
     /// For the only process that runs the channels.
     Directory(PathBuf),
     /// For replicas. All of them accept messages, and one at a time reports the progress.
-    Shared(Store),
+    Shared {
+        store: Store,
+        /// Identifies this replica after a restart, so that it need not wait for its earlier lock to expire.
+        holder: Option<String>,
+        /// A former [`Self::Directory`], whose positions move to the store.
+        earlier: PathBuf,
+    },
 }
 
 #[derive(Clone, Default, Serialize, Deserialize)]
@@ -36,16 +46,14 @@ pub(crate) enum Saved {
 impl Cursors {
     pub(crate) async fn load(&self, channel: &Channel) -> anyhow::Result<Saved> {
         match self {
-            Self::Directory(directory) => {
-                let file = directory.join(file_name(&channel.api.principal));
-                let saved = fs::read(file).and_then(|it| Ok(serde_json::from_slice(&it)?));
-                Ok(match saved {
-                    Ok(cursor) => Saved::Found(cursor),
-                    Err(error) if error.kind() == ErrorKind::NotFound => Saved::Missing,
-                    Err(error) => Saved::Damaged(error.to_string()),
-                })
-            }
-            Self::Shared(store) => {
+            Self::Directory(directory) => Ok(read(&file(directory, channel))),
+            Self::Shared { store, earlier, .. } => {
+                let file = file(earlier, channel);
+                if let Saved::Found(cursor) = read(&file) {
+                    self.create(channel, &cursor).await?;
+                    // If the directory is read-only, the store's position takes precedence.
+                    let _ = fs::remove_file(file);
+                }
                 let saved = store.get(&key(channel)).await?;
                 Ok(saved.map_or(Saved::Missing, Saved::Found))
             }
@@ -54,7 +62,7 @@ impl Cursors {
 
     /// Like [`Self::save`], unless another replica has been faster.
     pub(crate) async fn create(&self, channel: &Channel, cursor: &Cursor) -> anyhow::Result<()> {
-        let Self::Shared(store) = self else {
+        let Self::Shared { store, .. } = self else {
             return self.save(channel, cursor).await;
         };
         let create = |saved: &mut Option<Cursor>| {
@@ -66,11 +74,11 @@ impl Cursors {
     pub(crate) async fn save(&self, channel: &Channel, cursor: &Cursor) -> anyhow::Result<()> {
         match self {
             Self::Directory(directory) => {
-                let file = directory.join(file_name(&channel.api.principal));
+                let file = file(directory, channel);
                 write_private_json(&file, cursor)
                     .with_context(|| format!("cannot write `{}`", file.display()))
             }
-            Self::Shared(store) => Ok(store.put(&key(channel), &json!(cursor)).await?),
+            Self::Shared { store, .. } => Ok(store.put(&key(channel), &json!(cursor)).await?),
         }
     }
 
@@ -78,13 +86,23 @@ impl Cursors {
     pub(crate) async fn lock(&self, channel: &Channel) -> anyhow::Result<Option<Lock>> {
         match self {
             Self::Directory(_) => Ok(None),
-            Self::Shared(store) => Ok(Some(store.lock(&key(channel)).await?)),
+            Self::Shared { store, holder, .. } => {
+                Ok(Some(store.lock_as(&key(channel), holder.clone()).await?))
+            }
         }
     }
 }
 
-fn file_name(principal: &PrincipalId) -> String {
-    format!("{principal}.position")
+fn file(directory: &Path, channel: &Channel) -> PathBuf {
+    directory.join(format!("{}.position", channel.api.principal))
+}
+
+fn read(file: &Path) -> Saved {
+    match fs::read(file).and_then(|it| Ok(serde_json::from_slice(&it)?)) {
+        Ok(cursor) => Saved::Found(cursor),
+        Err(error) if error.kind() == ErrorKind::NotFound => Saved::Missing,
+        Err(error) => Saved::Damaged(error.to_string()),
+    }
 }
 
 fn key(channel: &Channel) -> String {

@@ -1,9 +1,12 @@
 //! Directs each HTTP request to its channel.
 
-use std::sync::Arc;
+use std::{collections::BTreeSet, sync::Arc};
 
 use axum::http::HeaderMap;
-use contracts::problem::{Code, Problem};
+use contracts::{
+    ids::ChannelName,
+    problem::{Code, Problem},
+};
 use tokio::sync::{Semaphore, watch};
 
 use crate::{channel::Channel, providers::Request};
@@ -13,15 +16,17 @@ const UNVERIFIED_BODIES_MAX: usize = 64;
 
 #[derive(Clone)]
 pub struct Endpoint {
-    /// `None` until the channels have started.
-    pub(crate) channels: watch::Sender<Option<Vec<Arc<Channel>>>>,
+    pub(crate) running: watch::Sender<Vec<Arc<Channel>>>,
+    /// The channels that should be running. `None` until that is known.
+    expected: watch::Sender<Option<BTreeSet<ChannelName>>>,
     unverified: Arc<Semaphore>,
 }
 
 impl Default for Endpoint {
     fn default() -> Self {
         Self {
-            channels: watch::Sender::new(None),
+            running: watch::Sender::default(),
+            expected: watch::Sender::default(),
             unverified: Arc::new(Semaphore::new(UNVERIFIED_BODIES_MAX)),
         }
     }
@@ -66,27 +71,31 @@ impl Endpoint {
 
     /// Makes senders retry until the channels have started again.
     pub fn suspend(&self) {
-        self.channels.send_replace(None);
+        self.running.send_replace(Vec::new());
     }
 
-    /// Rejects all further requests as addressed to an unknown channel.
-    pub fn clear(&self) {
-        self.channels.send_replace(Some(Vec::new()));
+    /// Makes senders retry while one of these channels is not running, and rejects requests for any other.
+    pub fn expect(&self, names: BTreeSet<ChannelName>) {
+        self.expected.send_replace(Some(names));
     }
 
     fn find(&self, name: &str) -> Result<Arc<Channel>, Problem> {
-        let channels = self.channels.borrow();
-        let channels = channels.as_ref().ok_or_else(|| {
-            Problem::new(
-                Code::ServiceUnavailable,
-                "the gateway is starting, lacks a secret, or has another version of the project file; its log states which",
-            )
-        })?;
-        let found = channels.iter().find(|it| it.name.as_str() == name).cloned();
-        found.ok_or_else(|| {
-            Problem::new(
+        let expected = self.expected.borrow();
+        if expected
+            .as_ref()
+            .is_some_and(|all| all.iter().all(|it| it.as_str() != name))
+        {
+            return Err(Problem::new(
                 Code::NotFound,
                 "no channel with this name is running: check `channels` in the project file",
+            ));
+        }
+        let running = self.running.borrow();
+        let found = running.iter().find(|it| it.name.as_str() == name).cloned();
+        found.ok_or_else(|| {
+            Problem::new(
+                Code::ServiceUnavailable,
+                "the channel is not running on this gateway yet: `controlplane status` states why",
             )
         })
     }

@@ -51,7 +51,8 @@ impl Channel {
                 return Ok(());
             }
         };
-        if !rate.admit(id) {
+        let key = format!("{}/{}/{id}", self.api.workspace, self.name);
+        if !rate.admit_shared(&key, self.rates.as_ref()).await {
             self.warn(&format!(
                 "denied a message from `{id}`, because of the rate limit"
             ));

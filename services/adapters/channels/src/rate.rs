@@ -6,10 +6,14 @@ use std::{
     time::Duration,
 };
 
-use contracts::canonical::Digest;
+use contracts::{canonical::Digest, time::Timestamp};
+use host::clock::{Ambient as _, System};
+use serde::{Deserialize, Serialize};
+use shared_state::Store;
 use tokio::time::Instant;
 
-const PERIOD: Duration = Duration::from_mins(1);
+const PERIOD_MS: u64 = 60_000;
+const PERIOD: Duration = Duration::from_millis(PERIOD_MS);
 
 pub struct Rate {
     per_key_max: u32,
@@ -20,6 +24,13 @@ pub struct Rate {
 struct Window {
     started: Instant,
     counts: BTreeMap<Digest, u32>,
+}
+
+/// The events of one key on all replicas.
+#[derive(Serialize, Deserialize)]
+struct SharedWindow {
+    started: Timestamp,
+    count: u32,
 }
 
 impl Rate {
@@ -49,6 +60,30 @@ impl Rate {
         let count = window.counts.entry(key).or_default();
         *count = count.saturating_add(1);
         *count <= self.per_key_max
+    }
+
+    /// Like [`Self::admit`], and also counts the events of the other replicas, unless the store is unavailable.
+    pub async fn admit_shared(&self, key: &str, store: Option<&Store>) -> bool {
+        // The local limit also bounds the writes to the store.
+        if !self.admit(key) {
+            return false;
+        }
+        let Some(store) = store else { return true };
+        let now = System.now();
+        let add = |window: &mut Option<SharedWindow>| {
+            window.take_if(|it| now.since_ms(it.started) >= PERIOD_MS);
+            let window = window.get_or_insert(SharedWindow {
+                started: now,
+                count: 0,
+            });
+            window.count = window.count.saturating_add(1);
+            window.count <= self.per_key_max
+        };
+        let entry = format!("rates/{}", Digest::of(key.as_bytes()));
+        store
+            .update(&entry, Some(PERIOD), add)
+            .await
+            .unwrap_or(true)
     }
 }
 

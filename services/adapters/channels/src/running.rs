@@ -46,7 +46,7 @@ impl Running {
             }
         }
         let receiving = started.iter().map(|it| Arc::clone(&it.0));
-        endpoint.channels.send_replace(Some(receiving.collect()));
+        endpoint.running.send_replace(receiving.collect());
         for (channel, reporter) in started {
             announce(&channel, url);
             running.spawn(run(channel, reporter));
@@ -85,7 +85,7 @@ impl Running {
     }
 }
 
-/// `apply` adds a channel's principal only after it has activated the policy that lists the channel.
+/// Waits for the API or the shared state.
 async fn start_later(channel: Arc<Channel>, endpoint: Endpoint, url: String, cursors: Cursors) {
     let mut backoff = Backoff::default();
     let reporter = loop {
@@ -94,11 +94,9 @@ async fn start_later(channel: Arc<Channel>, endpoint: Endpoint, url: String, cur
             break reporter;
         }
     };
-    endpoint.channels.send_modify(|receiving| {
-        if let Some(receiving) = receiving {
-            receiving.push(Arc::clone(&channel));
-        }
-    });
+    endpoint
+        .running
+        .send_modify(|it| it.push(Arc::clone(&channel)));
     announce(&channel, &url);
     run(channel, reporter).await;
 }

@@ -65,6 +65,8 @@ pub struct Discovered {
     pub bridge: BridgeFile,
     /// The file that `bridge` refers to. It is deleted unless it is kept.
     pub secret: Option<NamedTempFile>,
+    /// The OpenAPI document of an API.
+    pub document: Option<Vec<u8>>,
     pub preview: Preview,
 }
 
@@ -82,6 +84,13 @@ struct PreviewedTool {
     description: Option<String>,
     effect: Effect,
     risk: DeclaredRisk,
+}
+
+struct Listed {
+    found: DiscoveredActions,
+    /// For the reviewer.
+    notes: Vec<String>,
+    document: Option<Vec<u8>>,
 }
 
 /// A header with a secret, such as `Authorization: Bearer …`.
@@ -118,7 +127,11 @@ impl Connection {
             secret = Some(file);
         }
         let listed = timeout(TIMEOUT, Box::pin(self.list(remote, endpoint))).await;
-        let (mut found, mut notes) = listed.map_err(|_| {
+        let Listed {
+            mut found,
+            mut notes,
+            document,
+        } = listed.map_err(|_| {
             invalid(
                 "url",
                 format!("the server did not respond within {} s", TIMEOUT.as_secs()),
@@ -140,7 +153,10 @@ impl Connection {
             let message = format!("it offers no usable tools. {}", notes.join(". "));
             return Err(invalid("url", message.trim_end()));
         }
-        describe(&found, &names, digest, notes, secret)
+        Ok(Discovered {
+            document,
+            ..describe(&found, &names, digest, notes, secret)?
+        })
     }
 
     fn name(&self) -> Result<SkillKey, Problem> {
@@ -210,14 +226,15 @@ impl Connection {
         Err(invalid("url", message))
     }
 
-    /// Returns the actions, and notes for the reviewer.
-    async fn list(
-        &self,
-        server: Remote,
-        endpoint: &Endpoint,
-    ) -> Result<(DiscoveredActions, Vec<String>), Problem> {
+    async fn list(&self, server: Remote, endpoint: &Endpoint) -> Result<Listed, Problem> {
         let (field, document) = match (&self.document, &self.document_url) {
-            (None, None) => return Ok((self.list_mcp(&server).await?, Vec::new())),
+            (None, None) => {
+                return Ok(Listed {
+                    found: self.list_mcp(&server).await?,
+                    notes: Vec::new(),
+                    document: None,
+                });
+            }
             (Some(text), None) => ("document", text.clone().into_bytes()),
             (None, Some(url)) => ("documentUrl", download(url, &server, endpoint).await?),
             (Some(_), Some(_)) => {
@@ -241,15 +258,20 @@ impl Connection {
             },
             ..http::import::Options::default()
         };
-        let imported = spawn_blocking(move || http::import::parse(&document, &options)).await;
-        let imported = imported.map_err(|_| Problem::of(Code::Internal))?;
+        let parsed =
+            spawn_blocking(move || (http::import::parse(&document, &options), document)).await;
+        let (imported, document) = parsed.map_err(|_| Problem::of(Code::Internal))?;
         let mut imported = imported.map_err(|error| invalid(field, error))?;
         if let Tools::Http(api) = &mut imported.discovered.tools {
             api.server = server;
         }
         let notes = imported.notes.into_iter();
         let notes = notes.filter_map(|it| Some(format!("{}: {}", it.action?, it.message)));
-        Ok((imported.discovered, notes.collect()))
+        Ok(Listed {
+            found: imported.discovered,
+            notes: notes.collect(),
+            document: Some(document),
+        })
     }
 }
 
@@ -304,6 +326,7 @@ fn describe(
         manifests: revision.manifests,
         bridge: revision.bridge,
         secret,
+        document: None,
         preview: Preview {
             digest,
             tools: tools.collect(),

@@ -1,4 +1,4 @@
-//! The endpoints that the console uses. They are outside the API, because only `up` can host a bridge.
+//! The endpoints that the console uses. They are outside the API, because only `up` has a key that signs tools.
 
 use axum::{
     Json, Router,

@@ -152,6 +152,8 @@ pub(super) async fn exchange(
     if !token.starts_with(ACCESS.prefix) {
         return Ok(token.to_owned());
     }
+    let checked = server.check_key();
+    checked.map_err(|it| TokenError::Unavailable(it.to_owned()))?;
     let opened = ACCESS.open(server, token).await;
     let opened = opened.map_err(|it| TokenError::Unavailable(it.to_string()))?;
     let (claims, sign_in) = opened.ok_or(TokenError::Rejected(SIGN_IN_ENDED))?;

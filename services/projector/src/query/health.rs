@@ -53,7 +53,8 @@ pub async fn get(api: &Api, principal: &Principal, input: GetInput) -> Result<Ge
     Ok(GetOutput {
         services: services.collect(),
         external_planner_connected: planner,
-        runners: api.runners.of(&principal.workspace),
+        runners: api.check_ins.runners(&principal.workspace),
+        replicas: Some(api.check_ins.replicas(&principal.workspace)),
         position: Some(read),
     })
 }

@@ -2,6 +2,7 @@
 //! so a session survives restarts and works on every projector and intake.
 
 use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
+use contracts::canonical::Digest;
 use ring::{
     aead::{AES_256_GCM, Aad, LessSafeKey, NONCE_LEN, Nonce, UnboundKey},
     hkdf::{HKDF_SHA256, Salt},
@@ -48,7 +49,10 @@ impl Purpose {
 }
 
 /// The session keys. The first key encrypts and all keys decrypt, which allows key rotation.
-pub struct Seal(Vec<LessSafeKey>);
+pub struct Seal {
+    keys: Vec<LessSafeKey>,
+    fingerprints: Vec<String>,
+}
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error(
@@ -65,8 +69,16 @@ impl Seal {
         if lines.is_empty() || lines.iter().any(|line| line.len() < CHARS_MIN) {
             return Err(KeyTooShort);
         }
-        let keys: Option<_> = lines.into_iter().map(key).collect();
-        keys.map(Self).ok_or(KeyTooShort)
+        let keys: Option<_> = lines.iter().copied().map(key).collect();
+        Ok(Self {
+            keys: keys.ok_or(KeyTooShort)?,
+            fingerprints: lines.into_iter().map(fingerprint).collect(),
+        })
+    }
+
+    /// Identifies the keys, without disclosing them.
+    pub fn fingerprints(&self) -> &[String] {
+        &self.fingerprints
     }
 
     /// Encrypts a value. `random` must never be reused.
@@ -79,7 +91,7 @@ impl Seal {
         let mut bytes = serde_json::to_vec(value).ok()?;
         let nonce: [u8; NONCE_LEN] = *random.first_chunk()?;
         let aad = Aad::from(purpose.bytes());
-        let key = self.0.first()?;
+        let key = self.keys.first()?;
         key.seal_in_place_append_tag(Nonce::assume_unique_for_key(nonce), aad, &mut bytes)
             .ok()?;
         let sealed = [nonce.as_slice(), &bytes].concat();
@@ -90,7 +102,7 @@ impl Seal {
     pub fn open<T: DeserializeOwned>(&self, purpose: Purpose, text: &str) -> Option<T> {
         let sealed = URL_SAFE_NO_PAD.decode(text).ok()?;
         let (nonce, bytes) = sealed.split_first_chunk::<NONCE_LEN>()?;
-        self.0.iter().find_map(|key| {
+        self.keys.iter().find_map(|key| {
             let mut bytes = bytes.to_vec();
             let nonce = Nonce::assume_unique_for_key(*nonce);
             let opened = key.open_in_place(nonce, Aad::from(purpose.bytes()), &mut bytes);
@@ -103,4 +115,9 @@ fn key(line: &str) -> Option<LessSafeKey> {
     let secret = Salt::new(HKDF_SHA256, b"control-plane").extract(line.as_bytes());
     let key = secret.expand(&[b"sessions"], &AES_256_GCM).ok()?;
     Some(LessSafeKey::new(UnboundKey::from(key)))
+}
+
+fn fingerprint(line: &str) -> String {
+    let digest = Digest::of_parts([b"key fingerprint".as_slice(), line.as_bytes()]);
+    digest.to_string().chars().take(8).collect()
 }

@@ -348,10 +348,13 @@ fn rejection(status: u16, url: &str, body: &[u8], retry_after: Option<Duration>)
     let mut rejection = serde_json::from_slice(body).unwrap_or_else(|_| ApiRejection {
         title: format!("`{url}` returned status {status}"),
         status,
-        detail:
+        detail: if matches!(status, 502..=504) {
+            "its proxy cannot reach the service: check that intake and the projector are running"
+        } else {
             "the response has no error details: check that this is the address of a control plane"
-                .to_owned(),
-        code: "UNKNOWN".to_owned(),
+        }
+        .to_owned(),
+        code: crate::failure::FOREIGN_CODE.to_owned(),
         trace_id: None,
         findings: Vec::new(),
         position: None,

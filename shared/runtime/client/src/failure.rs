@@ -16,6 +16,9 @@ Exit codes:
   2  wrong usage (invalid arguments or input file), or the result is unknown
   3  the control plane is unreachable";
 
+/// The code of an error response that does not come from a control plane.
+pub(crate) const FOREIGN_CODE: &str = "UNKNOWN";
+
 #[derive(Debug, thiserror::Error)]
 pub enum Failure {
     #[error("{}", .0.title)]
@@ -78,6 +81,7 @@ impl Failure {
 
     pub fn exit_code(&self) -> ExitCode {
         ExitCode::from(match self {
+            Self::Rejected(it) if it.code == FOREIGN_CODE && matches!(it.status, 502..=504) => 3,
             Self::Rejected(_) | Self::Unsuccessful(_) | Self::Interrupted | Self::Other(_) => 1,
             Self::Usage(_) | Self::Inconclusive(_) => 2,
             Self::Unreachable { .. } => 3,

@@ -16,6 +16,7 @@
 //! * schedule a timer: `cp.timer.arm.<service>.>`, where `<service>` receives the timer
 //! * announce a turn: `cp.turn.>`
 //! * share the use of quotas between the replicas of intake: `cp.usage.*`
+//! * report a replica to the projectors: `cp.replica.<service>.<workspace>`
 //! * store an object: `cp.object.>`
 //! * read and store budget totals: `$JS.API.DIRECT.GET` and `$JS.API.STREAM.MSG.GET` on their stream, and
 //!   `cp.spent.>`
@@ -52,7 +53,7 @@ use contracts::{
     ids::{PrincipalId, WorkspaceId},
     operations::access::AccessKind,
     position::StreamId,
-    runner::{APPLIED_ROOT, CHECK_IN_ROOT},
+    runner::{APPLIED_ROOT, CHECK_IN_ROOT, GATEWAY, REPLICA_ROOT, replica_subject, runner_subject},
     shared_state::Scope,
     subject::{CHANNEL_ENTRY_POINT, PROGRESS_ROOT, REPUBLISHED_ROOT, SKILL_ROOT},
 };
@@ -154,6 +155,7 @@ pub fn for_service(
             // Searches and erasure requests include rejected inbox messages.
             publish.push(format!("$JS.API.STREAM.MSG.GET.{REJECTED}"));
 
+            publish.push(replica_subject(service.as_str(), &WorkspaceId::global()));
             subscribe.extend(["cp.api.>".to_owned(), "$SRV.>".to_owned()]);
             publish.extend([
                 format!("{CROSS_ACCOUNT_PREFIX}>"),
@@ -165,7 +167,7 @@ pub fn for_service(
         publish.push(CONNECTIONS_QUERY.to_owned());
     }
     if service == Service::Projector {
-        subscribe.extend([format!("{PROGRESS_ROOT}.>"), format!("{CHECK_IN_ROOT}.*")]);
+        subscribe.extend(report_subjects());
         publish.push(format!("{APPLIED_ROOT}.>"));
         // The projector reports each service's backlog to operators.
         publish.extend(consumer_info_subjects(streams));
@@ -234,6 +236,15 @@ pub fn for_service(
         subscribe,
         ..Permissions::default()
     }
+}
+
+/// Returns the subjects on which workers, runners and services report to the projectors.
+fn report_subjects() -> [String; 3] {
+    [
+        format!("{PROGRESS_ROOT}.>"),
+        format!("{CHECK_IN_ROOT}.*"),
+        format!("{REPLICA_ROOT}.*.*"),
+    ]
 }
 
 /// Returns a service's durable consumers, each with its stream.
@@ -313,20 +324,23 @@ fn worker_of_subjects(
 ) -> Permissions {
     let mut permissions = replica(user, skills, &Scope::tools(workspace.as_str()));
     permissions.publish.extend(progress);
-    permissions
-        .publish
-        .push(format!("{CHECK_IN_ROOT}.{workspace}"));
+    permissions.publish.push(runner_subject(workspace));
     permissions
         .subscribe
         .push(format!("{APPLIED_ROOT}.{workspace}.>"));
     permissions
 }
 
-/// Returns the permissions of the gateway: share state with its replicas, and post the replies of channels.
+/// Returns the permissions of the gateway: check in, share state with its replicas, and post the replies of channels.
 pub fn gateway(user: &str) -> Permissions {
     let replies = format!("{SKILL_ROOT}.*.{CHANNEL_ENTRY_POINT}");
     let skills = vec![format!("{replies}.*"), replies];
-    replica(user, skills, &Scope::gateway())
+    let mut permissions = replica(user, skills, &Scope::gateway());
+    permissions
+        .publish
+        .push(format!("{REPLICA_ROOT}.{GATEWAY}.*"));
+    permissions.subscribe.push(format!("{APPLIED_ROOT}.>"));
+    permissions
 }
 
 /// Returns the permissions to serve the skills at these subjects, and to share state in `scope`.

@@ -106,12 +106,18 @@ impl Store {
 
     /// Returns `None` if the value is missing, cannot be decrypted, or has another type.
     pub async fn get<T: DeserializeOwned>(&self, key: &str) -> Result<Option<T>, StoreError> {
-        let bytes = match &*self.place {
-            Place::Broker(broker) => broker.read(key).await?.value,
-            Place::Directory(directory) => directory.read(key).await?,
-        };
-        let value = self.open(key, &bytes)?;
+        let value = self.open(key, &self.read(key).await?)?;
         Ok(value.and_then(|it| serde_json::from_value(it).ok()))
+    }
+
+    /// Returns whether a value is stored that none of the keys can decrypt.
+    pub async fn is_undecryptable(&self, key: &str) -> Result<bool, StoreError> {
+        let bytes = self.read(key).await?;
+        Ok(!bytes.is_empty()
+            && self
+                .cipher
+                .open(&String::from_utf8_lossy(&bytes))?
+                .is_none())
     }
 
     /// Replaces a value durably. In a directory, the caller must hold the lock of the key without its extension.
@@ -189,6 +195,13 @@ impl Store {
         match &*self.place {
             Place::Broker(broker) => Ok(broker.entries.changes(key).await?),
             Place::Directory(directory) => Ok(directory.changes()),
+        }
+    }
+
+    async fn read(&self, key: &str) -> Result<Bytes, StoreError> {
+        match &*self.place {
+            Place::Broker(broker) => Ok(broker.read(key).await?.value),
+            Place::Directory(directory) => directory.read(key).await,
         }
     }
 

@@ -2267,6 +2267,15 @@ export interface ToolStatus {
     reason?: string;
     state: ToolState;
 }
+/** What one replica of a service reports about itself. */
+export interface ReplicaStatus {
+    /** The applied channels. Set only for a gateway that has a copy of this workspace's project. */
+    channels?: Record<string, ToolStatus>;
+    host: string;
+    service: string;
+    /** A short fingerprint of each session key, starting with the one that encrypts. */
+    sessionKeys: string[];
+}
 /** What a runner reports about itself. */
 export interface RunnerStatus {
     /**
@@ -2304,6 +2313,8 @@ export interface HealthGetOutput {
     externalPlannerConnected?: boolean;
     /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
     position?: string;
+    /** The replicas of the gateway, intake and the projector that have reported within the last 25 seconds. */
+    replicas?: ReplicaStatus[];
     /**
      * The runners of this workspace's project that have reported within the last 25 seconds. Omitted if that is unknown.
      */

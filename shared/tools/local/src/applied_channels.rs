@@ -1,50 +1,57 @@
-//! Runs a project's channels for a shared control plane, and follows `apply`.
+//! Runs the applied version of a project's channels. Another version may link a sender who has been removed.
 //!
-//! Only the applied version runs, because another one may link a sender who has been removed. Its secrets and addresses
-//! come from this host's copy of the project.
+//! * `copy`: this host's copy of the channels
+
+mod copy;
 
 use std::{
-    collections::BTreeSet, convert::Infallible, mem, path::PathBuf, sync::Arc, time::Duration,
+    collections::BTreeMap,
+    mem,
+    path::{Path, PathBuf},
+    sync::Arc,
+    time::Duration,
 };
 
 use auth::principals::channels::ChannelPass;
 use channels::{Channel, Cursors, Endpoint, Running, Voters, settings};
-use client::{
-    api::Api,
-    context::Context,
-    failure::Failure,
-    feed::Feed,
-    retry::{Backoff, RetryLimits},
-};
+use client::{context::Context, failure::Failure};
 use contracts::{
-    bundle::Bundle,
-    event::EventName,
     ids::ChannelName,
-    operations::policy::{GetInput, GetOutput},
-    position::Positions,
-    registry::OperationName,
+    operations::health::{ToolState, ToolStatus},
+    runner::AppliedChannel,
 };
 use gateway::session_key::SessionKey;
 use host::clock::{Ambient as _, System};
-use project::{PRIVATE_DIRECTORY, loaded::Project};
+use project::channels::Channels;
+use shared_state::Store;
 use terminal::screen::Screen;
-use tokio::{task::spawn_blocking, time::sleep};
+use tokio::time::Instant;
 use worker::Worker;
 
-use crate::up::project::watch::Watch;
+use self::copy::{ChannelsCopy, token_file};
+use crate::follower::{CHECK_IN_DENIED, Follower};
 
 const TOKEN_LIFETIME_MS: u64 = 24 * 60 * 60 * 1000;
 
 /// The channels restart with new tokens long before those expire.
 const TOKEN_RENEWAL: Duration = Duration::from_millis(TOKEN_LIFETIME_MS / 2);
 
+/// How long the channels run without news of what is applied. It covers a restart of the projectors.
+const SILENCE_MAX: Duration = Duration::from_secs(30);
+
 pub struct Settings {
     pub file: PathBuf,
+    /// Whether other hosts may run the channels as long as the file does not exist.
+    pub is_optional: bool,
+    /// Where to remember the channels that last matched, so that they start again while the copy has other edits.
+    pub state: Option<PathBuf>,
     pub context: Context,
     /// The origin at which providers reach the channels.
     pub url: String,
     pub tokens: Tokens,
     pub cursors: Cursors,
+    /// Where replicas count each sender's messages.
+    pub rates: Option<Store>,
 }
 
 /// The source of the channels' tokens.
@@ -59,214 +66,219 @@ pub struct AppliedChannels {
     endpoint: Endpoint,
     worker: Worker,
     screen: Screen,
-    watch: Watch,
-    /// The last version of this host's copy that was the applied one.
-    matching: Option<Project>,
+    copy: ChannelsCopy,
     running: Running,
-    /// The position of the last activation that was seen.
-    position: Option<Positions>,
-    /// Why the channels are paused, as it was last reported.
-    problem: Option<String>,
+    /// What `running` was started with, and when.
+    started: Option<(Inputs, Instant)>,
+    /// Why no channel runs.
+    obstacle: Option<ToolStatus>,
 }
 
-impl Tokens {
-    pub fn of(
-        &self,
-        name: &ChannelName,
-        project: &Project,
-        context: &Context,
-    ) -> Result<String, Failure> {
-        match self {
-            Self::Files => outbound::secret::read(&token_file(project, name)).map_err(|error| {
-                Failure::Usage(format!("{error}: copy it from the host that ran `apply`"))
-            }),
-            Self::SessionKey(key) => Ok(key.channel_token(&ChannelPass {
-                workspace: context.workspace.clone(),
-                principal: settings::principal(name),
-                expires_at: System.now().plus_ms(TOKEN_LIFETIME_MS),
-            })),
-        }
-    }
+/// The channels restart if this changes.
+#[derive(Clone, PartialEq)]
+struct Inputs {
+    /// With the values of their secrets.
+    channels: Channels,
+    /// Empty unless the tokens are files.
+    tokens: BTreeMap<ChannelName, String>,
+}
+
+/// Reads the token that `apply` has written for a channel of the project at `root`.
+pub fn read_token(root: &Path, name: &ChannelName) -> Result<String, Failure> {
+    outbound::secret::read(&token_file(root, name))
+        .map_err(|error| Failure::Usage(format!("{error}: copy it from the host that ran `apply`")))
 }
 
 impl AppliedChannels {
-    pub fn new(settings: Settings, endpoint: Endpoint, worker: Worker, screen: Screen) -> Self {
+    pub async fn new(
+        settings: Settings,
+        endpoint: Endpoint,
+        worker: Worker,
+        screen: Screen,
+    ) -> Self {
         Self {
-            watch: Watch::new(&settings.file),
+            copy: ChannelsCopy::open(settings.file.clone(), settings.state.clone()).await,
             settings,
             endpoint,
             worker,
             screen,
-            matching: None,
             running: Running::default(),
-            position: None,
-            problem: None,
+            started: None,
+            obstacle: None,
         }
     }
 
-    /// Restarts the channels whenever a policy is activated, or one of their files changes.
-    pub async fn follow(&mut self) -> Infallible {
-        let mut backoff = Backoff::default();
-        loop {
-            match Box::pin(self.run_until_change()).await {
-                Ok(()) => backoff = Backoff::default(),
-                Err(failure) => {
-                    self.pause(&failure).await;
-                    backoff.wait().await;
+    /// Waits until one of the project's files has changed. Cancel-safe.
+    pub async fn changed(&self) {
+        self.copy.changed().await;
+    }
+
+    /// Starts, restarts or pauses the channels.
+    pub async fn reconcile(&mut self, follower: &Follower) {
+        self.copy.refresh().await;
+        let result = match &follower.applied {
+            _ if self.is_idle() => Box::pin(self.run(&BTreeMap::new())).await,
+            _ if follower.is_denied && self.copy.has_channels() => Err(failed(CHECK_IN_DENIED)),
+            None => return,
+            Some(applied) => {
+                let is_outdated = follower
+                    .lost_at
+                    .is_some_and(|it| it.elapsed() > SILENCE_MAX);
+                if is_outdated && !applied.channels.is_empty() {
+                    Err(failed(
+                        "this host cannot learn which version is applied: check the projectors",
+                    ))
+                } else {
+                    Box::pin(self.run(&applied.channels)).await
                 }
             }
+        };
+        match result {
+            Ok(()) => self.obstacle = None,
+            Err(obstacle) => self.pause(obstacle).await,
         }
     }
 
-    /// Waits for the replies that are being posted.
+    fn is_idle(&self) -> bool {
+        self.settings.is_optional
+            && !self.settings.file.exists()
+            && self.copy.matched().channels.is_empty()
+    }
+
+    /// Returns `None` if this host is not meant to run channels.
+    pub fn statuses(
+        &self,
+        applied: &BTreeMap<ChannelName, AppliedChannel>,
+    ) -> Option<BTreeMap<ChannelName, ToolStatus>> {
+        let status = |name: &ChannelName, channel: &AppliedChannel| match &self.obstacle {
+            Some(obstacle) => obstacle.clone(),
+            None if !channel.has_principal => ToolStatus::because(
+                ToolState::NotInstalled,
+                format!(
+                    "`{}` is revoked, or `apply` has not added it yet",
+                    settings::principal(name)
+                ),
+            ),
+            None if self.endpoint.check(name.as_str()).is_ok() => {
+                ToolStatus::new(ToolState::Running)
+            }
+            None => ToolStatus::because(
+                ToolState::Starting,
+                "it cannot reach the API or the shared state yet: see the gateway's log",
+            ),
+        };
+        let statuses = applied
+            .iter()
+            .map(|(name, it)| (name.clone(), status(name, it)));
+        (!self.is_idle()).then(|| statuses.collect())
+    }
+
+    /// Makes senders retry, and waits for the replies that are being posted.
     pub async fn stop(&mut self) {
+        self.endpoint.suspend();
+        self.started = None;
         mem::take(&mut self.running).stop().await;
     }
 
-    async fn run_until_change(&mut self) -> Result<(), Failure> {
-        self.watch.mark_seen();
-        let copy = self.load().await;
-        let Some(api) = self.client(copy.as_ref().ok()).await? else {
-            match copy {
-                Ok(_) => self.endpoint.clear(),
-                Err(failure) => self.pause(&failure).await,
-            }
-            self.watch.changed().await;
-            return Ok(());
-        };
-        let path = format!("/v1/events?type={}", EventName::PolicyActivated);
-        let mut feed = Feed::endless(&api, path, false);
-        feed.connect().await?;
-        let input = GetInput {
-            hash: None,
-            at_least: self.position.take(),
-        };
-        let limits = RetryLimits::IN_PROGRESS;
-        let active: GetOutput = api
-            .query_with_retries(OperationName::PolicyGet, &input, limits, |_, _| {})
-            .await?;
-        if let Err(failure) = self.start(copy, &active.bundle).await {
-            self.pause(&failure).await;
+    async fn run(
+        &mut self,
+        applied: &BTreeMap<ChannelName, AppliedChannel>,
+    ) -> Result<(), ToolStatus> {
+        self.endpoint.expect(applied.keys().cloned().collect());
+        let has_unlinked = self.copy.select(applied);
+        let inputs = self.inputs(applied)?;
+        let is_current =
+            |(started, at): &(Inputs, Instant)| *started == inputs && at.elapsed() < TOKEN_RENEWAL;
+        if !self.started.as_ref().is_some_and(is_current) {
+            self.start(inputs).await.map_err(|it| failed(it.chain()))?;
         }
-        tokio::select! {
-            activation = feed.next() => {
-                activation?;
-                self.position = feed.position();
-            }
-            () = self.watch.changed() => {}
-            () = sleep(TOKEN_RENEWAL) => {}
+        if has_unlinked {
+            self.screen
+                .note("channel", "the removed senders are already denied");
         }
         Ok(())
     }
 
-    async fn load(&mut self) -> Result<Project, Failure> {
-        let file = self.settings.file.clone();
-        // A large API takes seconds, during which requests must continue.
-        let loaded = spawn_blocking(move || Project::load(&file)).await;
-        let copy = loaded.map_err(anyhow::Error::new)?;
-        let mut paths = Vec::new();
-        for project in copy.iter().chain(&self.matching) {
-            paths.extend(project.referenced_paths());
-            let names = project.file.channels.keys();
-            paths.extend(names.map(|it| token_file(project, it)));
-        }
-        self.watch.set_referenced(paths);
-        copy
-    }
-
-    /// Returns the client of any channel that the control plane knows, or `None` if this host has no channels.
-    async fn client(&mut self, copy: Option<&Project>) -> Result<Option<Api>, Failure> {
-        let context = &self.settings.context;
-        let mut tried = BTreeSet::new();
-        let mut rejection = None;
-        for project in copy.into_iter().chain(&self.matching) {
-            for name in project.file.channels.keys().filter(|it| tried.insert(*it)) {
-                let identify = async || {
-                    let token = self.settings.tokens.of(name, project, context)?;
-                    Api::token_client(context, &token)?.identify().await
-                };
-                match RetryLimits::IN_PROGRESS.retry(identify, |_, _| {}).await {
-                    Ok(api) => return Ok(Some(api)),
-                    Err(failure) if failure.is_transient() => return Err(failure),
-                    Err(failure) => rejection = Some(failure),
-                }
+    /// Any replica may get the call that posts a channel's result, so it runs all channels or none.
+    fn inputs(
+        &self,
+        applied: &BTreeMap<ChannelName, AppliedChannel>,
+    ) -> Result<Inputs, ToolStatus> {
+        let matched = self.copy.matched();
+        let mut wanted = Channels::new();
+        let mut tokens = BTreeMap::new();
+        for (name, _) in applied.iter().filter(|it| it.1.has_principal) {
+            let Some(channel) = matched.channels.get(name) else {
+                return Err(ToolStatus::because(
+                    ToolState::Differs,
+                    self.copy.difference(name),
+                ));
+            };
+            wanted.insert(name.clone(), channel.clone());
+            if matches!(self.settings.tokens, Tokens::Files) {
+                tokens.insert(
+                    name.clone(),
+                    read_token(&matched.root, name).map_err(failed)?,
+                );
             }
         }
-        self.matching = None;
-        self.stop().await;
-        match rejection {
-            Some(_) if copy.is_some_and(|it| it.file.channels.is_empty()) => Ok(None),
-            Some(failure) if failure.status() == Some(401) => Err(Failure::Unsuccessful(format!(
-                "the control plane accepts none of them: apply `{}`, and check the workspace and the {}",
-                self.settings.file.display(),
-                match self.settings.tokens {
-                    Tokens::Files => "tokens",
-                    Tokens::SessionKey(_) => "session key",
-                }
-            ))),
-            Some(failure) => Err(failure),
-            None => Ok(None),
-        }
+        let resolved = project::channels::resolve(&wanted, &matched.root);
+        Ok(Inputs {
+            channels: resolved.map_err(|it| failed(it.message))?,
+            tokens,
+        })
     }
 
-    async fn start(
-        &mut self,
-        copy: Result<Project, Failure>,
-        active: &Bundle,
-    ) -> Result<(), Failure> {
-        self.stop().await;
-        self.matching.take_if(|it| !it.has_channels_of(active));
-        match copy {
-            Ok(copy) if copy.has_channels_of(active) => self.matching = Some(copy),
-            Err(failure) if self.matching.is_none() => return Err(failure),
-            Ok(_) | Err(_) => {}
-        }
+    async fn start(&mut self, inputs: Inputs) -> Result<(), Failure> {
         let Settings {
-            file,
             context,
             url,
             tokens,
             cursors,
+            rates,
+            ..
         } = &self.settings;
-        let Some(project) = &self.matching else {
-            return Err(Failure::Unsuccessful(format!(
-                "`{}` differs from the applied version: update it, or apply it",
-                file.display()
-            )));
-        };
-        let mut channels = Vec::new();
-        let resolved = project.channels()?;
         let voters = match tokens {
-            Tokens::SessionKey(key) => Some(Voters::new(key.shared(), resolved.values())),
+            Tokens::SessionKey(key) => Some(Voters::new(key.shared(), inputs.channels.values())),
             Tokens::Files => None,
         };
-        for (name, settings) in resolved {
-            let token = tokens.of(&name, project, context)?;
+        let mut channels = Vec::new();
+        for (name, settings) in inputs.channels.clone() {
+            let token = match tokens {
+                Tokens::Files => inputs.tokens.get(&name).cloned().unwrap_or_default(),
+                Tokens::SessionKey(key) => key.channel_token(&ChannelPass {
+                    workspace: context.workspace.clone(),
+                    principal: settings::principal(&name),
+                    expires_at: System.now().plus_ms(TOKEN_LIFETIME_MS),
+                }),
+            };
             let channel = Channel::new(name, settings, context, &token, self.screen)?;
-            channels.push(channel.with_voters(voters.clone()));
+            channels.push(
+                channel
+                    .with_voters(voters.clone())
+                    .with_rates(rates.clone()),
+            );
         }
+        // The endpoint keeps receiving messages meanwhile.
+        mem::take(&mut self.running).stop().await;
         let endpoint = (&self.endpoint, url.as_str());
         let worker = self.worker.clone();
         self.running = Running::start(channels, endpoint, worker, cursors, self.screen).await;
-        self.problem = None;
+        self.started = Some((inputs, Instant::now()));
         Ok(())
     }
 
-    /// Makes senders retry.
-    async fn pause(&mut self, failure: &Failure) {
-        self.endpoint.suspend();
+    async fn pause(&mut self, obstacle: ToolStatus) {
         self.stop().await;
-        let problem = format!("the channels are paused: {}", failure.chain());
-        if self.problem.as_ref() != Some(&problem) {
-            self.screen.note("warning", &problem);
-            self.problem = Some(problem);
+        if self.obstacle.as_ref() != Some(&obstacle) {
+            let reason = obstacle.reason.as_deref().unwrap_or_default();
+            self.screen
+                .note("warning", &format!("the channels are paused: {reason}"));
+            self.obstacle = Some(obstacle);
         }
     }
 }
 
-fn token_file(project: &Project, name: &ChannelName) -> PathBuf {
-    let principal = settings::principal(name);
-    project
-        .root
-        .join(format!("{PRIVATE_DIRECTORY}/{principal}.token"))
+fn failed(reason: impl std::fmt::Display) -> ToolStatus {
+    ToolStatus::because(ToolState::Failed, reason.to_string())
 }

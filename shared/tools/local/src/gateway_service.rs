@@ -1,11 +1,9 @@
-//! The gateway behind an ingress: the MCP endpoint, its sign-in, and a project's channels. Its replicas share their state
-//! through the broker.
+//! The gateway as a process behind an ingress.
 
 use std::{net::SocketAddr, path::PathBuf, sync::Arc};
 
 use anyhow::Context as _;
 use axum::{Json, Router, extract::State, http::StatusCode, routing::get};
-use channels::{Cursors, Endpoint};
 use client::{api::Api, context::Context, failure::Failure};
 use edge::{
     http::{
@@ -15,16 +13,17 @@ use edge::{
     },
     serve::write_address_file,
 };
-use gateway::{channel_route, oauth, session_key::SessionKey};
+use gateway::{oauth, session_key::SessionKey};
+use project::PRIVATE_DIRECTORY;
 use serde_json::{Value, json};
-use shared_state::{Scope, Store};
+use shared_state::Store;
 use terminal::screen::Screen;
 use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
 
 use crate::{
-    applied_channels::{self, AppliedChannels, Tokens},
-    runner::connect,
+    follower::connect,
+    gateway_replica::{self, ProjectFiles, Replica, Storage},
     worker_login::WorkerLogin,
 };
 
@@ -40,6 +39,8 @@ pub struct Settings {
     pub session_key: PathBuf,
     /// This host's copy of the project. Without one, there are no channels.
     pub project: Option<PathBuf>,
+    /// Where to remember the channels that last matched the applied version.
+    pub state: Option<PathBuf>,
 }
 
 /// Serves until `stop`, and then lets open requests finish.
@@ -57,37 +58,39 @@ pub async fn run(
     let Some(worker) = stop.run_until_cancelled(connecting).await.transpose()? else {
         return Ok(());
     };
-    let store = Store::in_broker(&worker, Scope::gateway(), key.clone());
-    if let Err(error) = store.check().await {
+    let project = settings.project.clone().map(|file| ProjectFiles {
+        earlier_positions: file.with_file_name(PRIVATE_DIRECTORY),
+        file,
+        is_optional: false,
+        state: settings.state.clone(),
+    });
+    let replica = gateway_replica::Settings {
+        key,
+        worker,
+        store: Storage::Broker,
+        api,
+        address,
+        url: settings.url.clone(),
+        context: settings.context.clone(),
+        project,
+    };
+    let replica = Box::pin(Replica::open(replica, screen)).await?;
+    if let Err(error) = replica.store.check().await {
         tracing::warn!("sign-ins and channels do not work yet, because {error}");
     }
-    let oauth = oauth::Server::open(Arc::clone(&key), &store, api, address)?;
-    let endpoint = Endpoint::default();
-    let routes = crate::agent_routes::routes(oauth, stop.clone())
-        .merge(channel_route::to(&endpoint))
-        .merge(probes(store.clone()));
-    let listener = listen(&settings).await?;
-    let limits = ConnectionLimits::default();
-    let serving = server::serve(listener, settings.tls, routes, stop, limits);
-    let Some(file) = settings.project else {
-        endpoint.clear();
-        serving.await;
-        return Ok(());
+    let routes = replica.routes(stop.clone()).merge(probes(&replica));
+    let handle = replica.handle.clone();
+    let has_drained = CancellationToken::new();
+    let serving = async {
+        let _has_drained = has_drained.clone().drop_guard();
+        // It must know whether its session key is right before it answers a client.
+        stop.run_until_cancelled(handle.catch_up(0)).await;
+        let listener = listen(&settings).await?;
+        let limits = ConnectionLimits::default();
+        server::serve(listener, settings.tls.clone(), routes, stop.clone(), limits).await;
+        Ok(())
     };
-    let channels = applied_channels::Settings {
-        file,
-        context: settings.context,
-        url: settings.url,
-        tokens: Tokens::SessionKey(key),
-        cursors: Cursors::Shared(store),
-    };
-    let mut channels = AppliedChannels::new(channels, endpoint, worker, screen);
-    tokio::select! {
-        () = serving => {}
-        never = Box::pin(channels.follow()) => match never {},
-    }
-    channels.stop().await;
-    Ok(())
+    tokio::join!(serving, Box::pin(replica.run(has_drained.clone()))).0
 }
 
 async fn listen(settings: &Settings) -> Result<TcpListener, Failure> {
@@ -104,21 +107,34 @@ async fn listen(settings: &Settings) -> Result<TcpListener, Failure> {
     Ok(listener)
 }
 
-fn probes(store: Store) -> Router {
+#[derive(Clone)]
+struct Readiness {
+    store: Store,
+    oauth: Arc<oauth::Server>,
+}
+
+fn probes(replica: &Replica) -> Router {
     let alive = async || Json(json!({ "status": "alive" }));
     Router::new()
         .route("/healthz", get(alive))
         .route("/readyz", get(ready))
-        .with_state(store)
+        .with_state(Readiness {
+            store: replica.store.clone(),
+            oauth: Arc::clone(&replica.oauth),
+        })
 }
 
-async fn ready(State(store): State<Store>) -> (StatusCode, Json<Value>) {
-    match store.check().await {
-        Ok(()) => (StatusCode::OK, Json(json!({ "status": "ready" }))),
-        Err(error) => {
-            let reasons = json!({ "broker": error.to_string() });
-            let body = json!({ "status": "not_ready", "reasons": reasons });
-            (StatusCode::SERVICE_UNAVAILABLE, Json(body))
-        }
+async fn ready(State(checks): State<Readiness>) -> (StatusCode, Json<Value>) {
+    let mut reasons = serde_json::Map::new();
+    if let Err(error) = checks.store.check().await {
+        reasons.insert("broker".to_owned(), error.to_string().into());
     }
+    if let Err(reason) = checks.oauth.check_key() {
+        reasons.insert("sessionKey".to_owned(), reason.into());
+    }
+    if reasons.is_empty() {
+        return (StatusCode::OK, Json(json!({ "status": "ready" })));
+    }
+    let body = json!({ "status": "not_ready", "reasons": reasons });
+    (StatusCode::SERVICE_UNAVAILABLE, Json(body))
 }

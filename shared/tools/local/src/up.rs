@@ -14,7 +14,7 @@
 //! * [`child`]: process supervision; [`readiness`]: readiness checks; [`services`]: starts the services
 //! * `front`: starts the gateway
 //! * [`bridges`]: workers that call external tools; [`drafter`]: the optional drafter
-//! * [`project`]: applies the project file; [`connections`]: tools from the console; `servers`: runs those
+//! * [`project`]: applies the project file; [`connections`]: tools from the console; [`runner`]: runs both
 //! * [`tenants`]: the broker's users; `tenant_updates`: updates them when workspaces and principals change
 //! * [`bootstrap`]: the initial policy and its trusted publishers
 
@@ -37,8 +37,8 @@ mod front;
 pub mod identities;
 pub mod project;
 pub mod readiness;
+pub mod runner;
 pub mod saved_settings;
-mod servers;
 pub mod services;
 pub mod setup;
 pub mod staging;
@@ -62,7 +62,7 @@ use client::{
 use contracts::{event::Service, hold::HoldScope, ids::WorkspaceId, registry::Role};
 use domain::catalogue::Catalogue;
 use edge::http::mcp::address::Address;
-use gateway::{channel_route, connections::Endpoint, proxy};
+use gateway::{connections::Endpoint, proxy};
 use journal::{
     jetstream::{ConnectOptions, InstallOptions},
     layout::StreamCount,
@@ -104,7 +104,7 @@ pub struct LocalControlPlane {
     pub intakes: Vec<SocketAddr>,
     bridges: Vec<bridges::RunningBridge>,
     connections: Endpoint,
-    channels: channels::Endpoint,
+    gateway: crate::gateway_replica::Handle,
     notifier: Notifier,
     /// Whether the `AWS_*` variables are the storage's credentials, which tools must not inherit.
     withholds_aws: bool,
@@ -302,12 +302,12 @@ async fn start_services(
         directory.connections(),
         args.allow_private_tools,
     );
-    let channels = channels::Endpoint::default();
     let front = Front {
         listener,
         tls: encryption,
         address: public_address(&url, args)?,
-        routes: channel_route::to(&channels).merge(connections.clone().routes()),
+        project: project::selected_file(args),
+        routes: connections.clone().routes(),
         upstreams: addresses.upstreams,
     };
 
@@ -327,10 +327,10 @@ async fn start_services(
         checkpoint_key: Some(checkpoint_key.to_string()),
         keys: Some(directory.keys()),
     };
-    let codes = Box::pin(front.start(directory, &context, passwords.as_ref(), children)).await?;
+    let (gateway, codes) =
+        Box::pin(front.start(directory, &context, passwords.as_ref(), children)).await?;
     let bridges = bridges::start(&settings.bridges, directory, &context, children).await?;
-    let reader = options(&context.nats_url, OPERATOR, streams, passwords.as_ref())?;
-    let catalogue = ops::log::catalogue(&reader.tls(context.nats_tls.options()?)).await?;
+    let catalogue = read_catalogue(&context, streams, passwords.as_ref()).await?;
     bootstrap::policy(directory, &context, &catalogue, &args.trust, screen).await?;
     note_restore_holds(screen, &catalogue);
     let approver = context.identities.get(Role::Approver.as_str());
@@ -341,11 +341,20 @@ async fn start_services(
         intakes: addresses.intakes,
         bridges,
         connections,
-        channels,
+        gateway,
         notifier,
         withholds_aws: storage.as_ref().is_some_and(storage::uses_environment),
         metrics: addresses.all.into_iter().map(metrics_url).collect(),
     })
+}
+
+async fn read_catalogue(
+    context: &Context,
+    streams: StreamCount,
+    passwords: Option<&Passwords>,
+) -> Result<std::sync::Arc<Catalogue>, Failure> {
+    let reader = options(&context.nats_url, OPERATOR, streams, passwords)?;
+    ops::log::catalogue(&reader.tls(context.nats_tls.options()?)).await
 }
 
 fn public_address(url: &str, args: &Args) -> Result<Address, Failure> {

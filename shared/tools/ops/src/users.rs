@@ -32,7 +32,7 @@ pub const BACKUP: &str = "backup";
 pub const WORKER: &str = "worker";
 
 /// The broker user of the gateway.
-pub const GATEWAY: &str = "gateway";
+pub const GATEWAY: &str = contracts::runner::GATEWAY;
 
 const WORKER_PREFIX: &str = "worker-";
 

@@ -238,8 +238,12 @@ impl<H: Host> Applier<'_, H> {
 
     /// Lets their agents and approvers know at once, instead of after a vote that has no effect.
     async fn cancel_stranded(&mut self) -> Result<(), Failure> {
-        for id in crate::changes::stranded(self.project, self.workspace) {
-            let reason = format!("its tool was changed in {FILE_NAME}: call it again");
+        for (id, tool) in crate::changes::stranded(self.project, self.workspace) {
+            let reason = if self.project.file.tools.contains_key(&tool) {
+                format!("its tool was changed in {FILE_NAME}: call it again")
+            } else {
+                format!("its tool was removed from {FILE_NAME}")
+            };
             let input =
                 json!({ "executionId": id, "cancelledBy": self.admin.principal, "reason": reason });
             match self

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use contracts::{
     bundle::Bundle,
-    ids::{ExecutionId, PrincipalId},
+    ids::{ExecutionId, PrincipalId, SkillKey},
     operations::{action::ActionSummary, policy::MESSAGE_CHARS_MAX, skill::SkillStatus},
     plan::Verdict,
     registry::Role,
@@ -221,8 +221,11 @@ fn declared(project: &Project, workspace: &Workspace) -> Vec<Change> {
 }
 
 /// Returns the executions that wait for approval of a tool that is replaced or removed. They could never run.
-pub(crate) fn stranded(project: &Project, workspace: &Workspace) -> BTreeSet<ExecutionId> {
-    let mut stranded = BTreeSet::new();
+pub(crate) fn stranded(
+    project: &Project,
+    workspace: &Workspace,
+) -> BTreeMap<ExecutionId, SkillKey> {
+    let mut stranded = BTreeMap::new();
     for (name, tool) in Record::of(&workspace.bundle).tools {
         let pending = workspace
             .approvals
@@ -242,7 +245,7 @@ pub(crate) fn stranded(project: &Project, workspace: &Workspace) -> BTreeSet<Exe
             pending
                 .iter()
                 .filter(|it| Some(&it.1.version) != version.as_ref())
-                .map(|it| it.0),
+                .map(|it| (it.0, name.clone())),
         );
     }
     stranded

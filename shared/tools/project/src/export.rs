@@ -1,5 +1,7 @@
 //! Describes an existing workspace as a project file. The control plane does not know how its tools are started, so
-//! they come from the files of their bridges.
+//! they come from the files of their bridges, of the console's connections, or of the applied project.
+
+mod connections;
 
 use std::{
     collections::BTreeMap,
@@ -25,9 +27,11 @@ use rules::{
 };
 use serde_json::{Value, json};
 
+pub use self::connections::Connected;
 use crate::{
     clients::conversion::Converter,
     file::{ProjectFile, Schedule, Text, Tool},
+    loaded::Project,
     lock::Lock,
     record::Record,
     tools::{Entry, skills::read_imported},
@@ -45,6 +49,8 @@ pub struct Export {
     pub cedar: Bundle,
     /// Secrets that a bridge file contains as plain text, by their new path.
     pub secrets: BTreeMap<PathBuf, String>,
+    /// The OpenAPI documents that the file refers to, by their path.
+    pub documents: BTreeMap<PathBuf, Vec<u8>>,
     /// What the file does not describe.
     pub notes: Vec<String>,
     /// Whether the rules name tools that only the applied project file describes.
@@ -57,6 +63,7 @@ impl Export {
         workspace: &Workspace,
         notices: &[NoticeRule],
         bridges: &[PathBuf],
+        connections: Vec<Connected>,
         root: &Path,
     ) -> Result<Self, Failure> {
         let record = Record::of(&workspace.bundle);
@@ -67,6 +74,9 @@ impl Export {
         export.add_policy(&workspace.bundle, &record)?;
         for path in bridges {
             export.add_bridge(path, workspace, root)?;
+        }
+        for connected in connections {
+            export.add_connection(connected, root)?;
         }
         let installed = workspace
             .skills
@@ -117,6 +127,35 @@ impl Export {
             .filter(|it| it.disabled_at.is_none())
         {
             export.add_schedule(schedule);
+        }
+        Ok(export)
+    }
+
+    /// Describes a workspace that has the applied file `project`, and further tools from the console.
+    pub fn of_project(
+        project: &Project,
+        connections: Vec<Connected>,
+        root: &Path,
+    ) -> Result<Self, Failure> {
+        let mut export = Self {
+            file: project.source.parse()?.0,
+            lock: project.lock.clone(),
+            ..Self::default()
+        };
+        for connected in connections {
+            export.notes.push(format!(
+                "`{}` was connected in the console: to manage it in `{}`, copy its entry there",
+                connected.name,
+                project.file_name()
+            ));
+            export.add_connection(connected, root)?;
+        }
+        if root != project.root {
+            export.notes.push(format!(
+                "copy the files that `{}` refers to from `{}`",
+                project.file_name(),
+                project.root.display()
+            ));
         }
         Ok(export)
     }

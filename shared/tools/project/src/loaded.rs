@@ -117,12 +117,6 @@ impl Project {
             .map_err(|it| self.source.failure(&[it]))
     }
 
-    /// Returns whether a workspace's policy was applied from a file with the same channels.
-    pub fn has_channels_of(&self, active: &Bundle) -> bool {
-        crate::record::Record::of(active).channels
-            == crate::plan::declared_record(&self.file).channels
-    }
-
     /// Returns the tools whose actions are not known yet.
     pub fn unpinned(&self) -> impl Iterator<Item = Entry<'_>> {
         self.entries().filter(|it| !it.is_pinned())
@@ -154,6 +148,13 @@ impl Project {
         }
         self.lock.write(&path)?;
         Ok(true)
+    }
+
+    /// Returns the files that the entries of tools refer to with `${file:PATH}`.
+    pub fn tool_secret_files(&self) -> Vec<PathBuf> {
+        let entries = serde_json::json!(self.file.tools).to_string();
+        let files = crate::variables::files(&entries);
+        files.into_iter().map(|it| self.root.join(it)).collect()
     }
 
     /// Returns the files and directories that the project reads, other than its own two.

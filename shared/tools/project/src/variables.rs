@@ -71,6 +71,17 @@ pub fn has_reference(text: &str) -> bool {
     Reference::find(text).is_some()
 }
 
+/// Returns the path in each `${file:PATH}`.
+pub(crate) fn files(mut text: &str) -> Vec<&str> {
+    let mut files = Vec::new();
+    while let Some(reference) = Reference::find(text) {
+        let name = reference.name.split(":-").next().unwrap_or_default();
+        files.extend(name.strip_prefix("file:"));
+        text = reference.rest;
+    }
+    files
+}
+
 /// Converts a string that is one reference, without its value.
 pub fn reference(text: &str, root: &Path) -> Result<Setting, String> {
     let reference = Reference::find(text).filter(|it| it.rest.is_empty());

@@ -68,6 +68,9 @@ impl Slot {
         match self.section.read::<Record>(&self.name).await? {
             Some(record) if record.recipient == self.recipient => Ok(record.credential),
             Some(_) => Err(Cause::Expired.error("the tool's server or sign-in settings have changed since the account was connected")),
+            None if self.section.may_need_other_key(&self.name).await? => Err(Cause::Transient.error(
+                "this runner cannot decrypt the account's credential: give it the credentials key of the other runners or, if that key is lost, connect the account again",
+            )),
             None => Err(Cause::Expired.error("the credential store has no readable credential for this account")),
         }
     }

@@ -53,13 +53,13 @@ impl KeyFile {
     }
 
     pub fn fingerprints(&self) -> Vec<String> {
-        let text = self.text().ok().flatten().unwrap_or_default();
-        let keys = text.lines().map(str::trim).filter(|it| !it.is_empty());
-        let fingerprint = |key: &str| {
-            let digest = Digest::of_parts([b"credentials key".as_slice(), key.as_bytes()]);
-            digest.to_string().chars().take(8).collect()
-        };
-        keys.map(fingerprint).collect()
+        let keys = self.read().ok().flatten();
+        keys.map(|it| it.fingerprints().to_vec())
+            .unwrap_or_default()
+    }
+
+    pub const fn is_provided(&self) -> bool {
+        !self.is_automatic
     }
 
     fn invalid(&self) -> StoreError {

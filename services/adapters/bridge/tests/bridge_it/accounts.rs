@@ -270,17 +270,22 @@ async fn a_file_is_private_and_valid_only_for_its_user_and_server() {
 }
 
 #[tokio::test]
-async fn keys_rotate_and_a_missing_key_file_expires_nothing() {
+async fn keys_rotate_and_a_missing_or_wrong_key_expires_nothing() {
     for tool in Tool::in_both_places(json!({ "query": "key" })).await {
         tool.enter_key("ann", FIRST).await;
         fs::remove_file(tool.path("key")).unwrap();
         assert_eq!(tool.error_code(FIRST).await, "CREDENTIALS_UNAVAILABLE");
         tool.set_keys(&["b"]);
-        assert_eq!(tool.error_code(FIRST).await, EXPIRED);
+        assert_eq!(tool.error_code(FIRST).await, "CREDENTIALS_UNAVAILABLE");
         tool.set_keys(&["b", "a"]);
         assert_eq!(tool.store().rotate().await.unwrap(), Some(1));
         tool.set_keys(&["b"]);
         assert!(tool.account(FIRST).await.is_ok());
+        // If the key is lost, the user can connect again.
+        tool.set_keys(&["c"]);
+        tool.enter_key("ann", SECOND).await;
+        tool.delete(FIRST).await;
+        assert!(tool.account(SECOND).await.is_ok());
     }
 }
 

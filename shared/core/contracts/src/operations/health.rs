@@ -5,7 +5,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::{ids::SkillKey, position::Positions};
+use crate::{
+    ids::{ChannelName, SkillKey},
+    position::Positions,
+};
 
 message! {
     /// `controlPlane.health.get`: Returns the status and lag of each service. The data comes from the log and the
@@ -24,6 +27,8 @@ message! {
         /// The runners of this workspace's project that have reported within the last 25 seconds. Omitted if that is
         /// unknown.
         runners: Vec<RunnerStatus>,
+        /// The replicas of the gateway, intake and the projector that have reported within the last 25 seconds.
+        replicas: Vec<ReplicaStatus>,
         position: Positions,
     }
 
@@ -58,6 +63,17 @@ message! {
         credential_keys: Vec<String>,
     }
 
+    /// What one replica of a service reports about itself.
+    output ReplicaStatus {
+        service: String,
+        host: String,
+        /// A short fingerprint of each session key, starting with the one that encrypts.
+        session_keys: Vec<String>,
+    }, optional {
+        /// The applied channels. Set only for a gateway that has a copy of this workspace's project.
+        channels: BTreeMap<ChannelName, ToolStatus>,
+    }
+
     output ToolStatus {
         state: ToolState,
     }, optional {
@@ -81,6 +97,14 @@ pub enum ToolState {
     NotInstalled,
 }
 
+impl ReplicaStatus {
+    /// Returns whether this replica can decrypt what `other` encrypts.
+    pub fn has_key_of(&self, other: &Self) -> bool {
+        let key = other.session_keys.first();
+        key.is_none_or(|it| self.session_keys.contains(it))
+    }
+}
+
 impl ToolStatus {
     pub const fn new(state: ToolState) -> Self {
         Self {
@@ -97,7 +121,7 @@ impl ToolStatus {
     }
 
     /// Returns `None` if there is nothing to explain.
-    pub fn describe(&self, name: &SkillKey) -> Option<String> {
+    pub fn describe(&self, name: &impl std::fmt::Display) -> Option<String> {
         let reason = self.reason.as_ref()?;
         Some(
             if matches!(self.state, ToolState::Running | ToolState::Standby) {

@@ -110,6 +110,10 @@ impl Entry {
         self.revocations.iter().filter_map(|it| it.hold.as_ref())
     }
 
+    pub fn is_active(&self) -> bool {
+        self.history.active().is_some()
+    }
+
     /// Returns the active principal if it was added through the API.
     pub fn api_account(&self) -> Option<&Account> {
         let account = self.history.active();

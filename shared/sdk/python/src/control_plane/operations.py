@@ -2470,6 +2470,17 @@ class ToolStatus(TypedDict):
     state: ToolState
 
 
+class ReplicaStatus(TypedDict):
+    """What one replica of a service reports about itself."""
+
+    # The applied channels. Set only for a gateway that has a copy of this workspace's project.
+    channels: NotRequired[dict[str, ToolStatus]]
+    host: str
+    service: str
+    # A short fingerprint of each session key, starting with the one that encrypts.
+    sessionKeys: list[str]
+
+
 class RunnerStatus(TypedDict):
     """What a runner reports about itself."""
 
@@ -2507,6 +2518,8 @@ class HealthGetOutput(TypedDict):
     externalPlannerConnected: NotRequired[bool]
     # An opaque log position. Pass it back unchanged; do not parse or compare it.
     position: NotRequired[str]
+    # The replicas of the gateway, intake and the projector that have reported within the last 25 seconds.
+    replicas: NotRequired[list[ReplicaStatus]]
     # The runners of this workspace's project that have reported within the last 25 seconds. Omitted if that is unknown.
     runners: NotRequired[list[RunnerStatus]]
     services: list[ServiceHealth]

@@ -67,7 +67,7 @@ fn write_private_files(
     Ok(())
 }
 
-fn create(file: &Path, text: &str) -> anyhow::Result<()> {
-    let written = File::create_new(file).and_then(|mut it| it.write_all(text.as_bytes()));
+fn create(file: &Path, content: impl AsRef<[u8]>) -> anyhow::Result<()> {
+    let written = File::create_new(file).and_then(|mut it| it.write_all(content.as_ref()));
     written.with_context(|| format!("cannot create `{}`", file.display()))
 }

@@ -7,7 +7,10 @@ use contracts::{
     hold::HoldScope,
     ids::SkillKey,
     operations::{
-        action::ActionSummary, approval, execution, health::RunnerStatus, hold, incident,
+        action::ActionSummary,
+        approval, execution,
+        health::{RunnerStatus, ToolState},
+        hold, incident,
     },
     registry::OperationName,
 };
@@ -258,6 +261,10 @@ impl Report {
                 .filter_map(|it| it.tools.get(name))
                 .any(|it| it.reason.is_some())
         };
+        let is_starting = |name| {
+            let mut reported = all.iter().filter_map(|it| it.tools.get(name));
+            reported.any(|it| it.state == ToolState::Starting)
+        };
         let mut lines = Vec::new();
         for (name, tools) in &self.tools {
             let state = match (tools.is_unserved, tools.has_changed) {
@@ -265,6 +272,7 @@ impl Report {
                 (true, _) if self.project.is_some() => {
                     ", still starting; if this lasts, see `.control-plane/logs`"
                 }
+                (true, _) if is_starting(name) => ", still starting",
                 (true, _) if tools.is_in_project && all.is_empty() => {
                     ", but nothing serves them: run `controlplane service runner` in a copy of the project"
                 }

@@ -14,6 +14,7 @@ use local::up::{
     directory::Directory,
     identities::MCP_CLIENT,
     project::{Reloader, Startup},
+    runner::LocalRunner,
     shut_down, start,
     storage::until_fenced,
 };
@@ -49,8 +50,9 @@ pub async fn run(mut args: Args, global: &GlobalArgs) -> Result<(), Failure> {
         let plane = stop
             .run_until_stopped(Box::pin(start(&directory, &args, screen, &mut children)))
             .await?;
-        let mut reloader = Reloader::new(&startup, &directory, &plane, &children)?;
-        let mut connections = Connections::new(&directory, &plane, &children)?;
+        let runner = LocalRunner::new(&directory, &args, &plane, &children);
+        let mut reloader = Reloader::new(&startup, &directory, &plane, &runner, screen)?;
+        let mut connections = Connections::new(&directory, &plane, &runner, screen)?;
         let reader = ops::log::reader_options(&plane.context)?;
         let serving = async {
             let plan = Box::pin(reloader.start(startup)).await;
@@ -76,7 +78,9 @@ pub async fn run(mut args: Args, global: &GlobalArgs) -> Result<(), Failure> {
             fenced = Box::pin(until_fenced(&reader, &children)) => Err(fenced),
             never = Box::pin(connections.run()) => match never {},
         };
-        tokio::join!(reloader.stop(), connections.stop());
+        reloader.stop();
+        drop(connections);
+        runner.stop().await;
         result
     }
     .await;

@@ -20,7 +20,7 @@ use project::{
 };
 use tokio::task::spawn_blocking;
 
-use super::{Scope, Settings};
+use super::{Scope, Settings, connections::Connections};
 use crate::{skill_project::process::entry_point, up::project::watch::Watch};
 
 const UPDATE: &str = "update this host's copy, or apply it";
@@ -30,6 +30,7 @@ pub(super) struct ProjectCopy {
     watch: Watch,
     /// Absent if the file is missing or invalid.
     loaded: Option<Loaded>,
+    pub connections: Connections,
     /// Counts the times that the files were read.
     generation: u64,
     scope: Scope,
@@ -63,11 +64,14 @@ impl ProjectCopy {
             file: settings.file.clone(),
             watch: Watch::new(&settings.file),
             loaded: None,
+            connections: Connections::new(settings.connections.clone()),
             generation: 0,
             scope: settings.scope,
             state: settings.state.clone(),
             remembered: remembered.unwrap_or_default(),
         };
+        copy.watch
+            .set_referenced(Vec::from_iter(settings.connections.clone()));
         copy.load().await;
         copy
     }
@@ -92,6 +96,7 @@ impl ProjectCopy {
         self.watch.mark_seen();
         self.generation += 1;
         self.loaded = None;
+        self.connections.load();
         let file = self.file.clone();
         let project =
             match spawn_blocking(move || Project::load(&file).map_err(|it| it.chain())).await {
@@ -101,6 +106,8 @@ impl ProjectCopy {
             };
         // Each file is watched before it is read, so that no edit is missed.
         let mut paths = project.referenced_paths();
+        paths.extend(project.tool_secret_files());
+        paths.extend(self.connections.file.clone());
         let functions = project.function_directories().into_values();
         paths.extend(functions.map(|it| it.join(FUNCTIONS_MANIFEST)));
         self.watch.set_referenced(paths);
@@ -145,6 +152,9 @@ impl ProjectCopy {
 
     /// Returns the server of the applied version, or why this copy does not have it.
     pub fn find(&self, name: &SkillKey, applied: &RecordedTool) -> Result<Match, ToolStatus> {
+        if let Some(server) = self.connections.find(name, applied).cloned() {
+            return Ok(Match { server, code: None });
+        }
         let differs =
             |what: &str| ToolStatus::because(ToolState::Differs, format!("{what}: {UPDATE}"));
         let Some(loaded) = &self.loaded else {
@@ -215,8 +225,8 @@ impl ProjectCopy {
     pub fn remember(&mut self, applied: &Applied, running: BTreeMap<SkillKey, Server>) {
         let Some(file) = &self.state else { return };
         let mut servers = self.remembered.clone();
-        servers.retain(|name, _| applied.tools.contains_key(name));
         servers.extend(running);
+        servers.retain(|name, _| applied.tools.contains_key(name));
         if servers != self.remembered {
             if let Err(error) = write_private_json(file, &servers) {
                 tracing::warn!("cannot write `{}`: {error}", file.display());

@@ -8,6 +8,7 @@ use contracts::{
     runner::{Applied, AppliedTool, RecordedTool},
     truncate,
 };
+use project::tools::skills::Server;
 use tokio::{task::JoinSet, time::Instant};
 use tokio_util::sync::CancellationToken;
 
@@ -48,7 +49,7 @@ impl Tools {
         }
     }
 
-    pub async fn reconcile(&mut self, applied: &Applied, copy: &mut ProjectCopy) {
+    pub async fn reconcile(&mut self, applied: &Applied, copy: &ProjectCopy) {
         while self.tasks.try_join_next().is_some() {}
         // Dropping what is left stops it.
         let mut earlier = std::mem::take(&mut self.by_name);
@@ -65,10 +66,13 @@ impl Tools {
             };
             self.by_name.insert(name.clone(), tool);
         }
+    }
+
+    pub fn servers(&self) -> BTreeMap<SkillKey, Server> {
         let running = self.by_name.iter().filter_map(|(name, tool)| {
             Some((name.clone(), tool.serving.as_ref()?.source.server.clone()))
         });
-        copy.remember(applied, running.collect());
+        running.collect()
     }
 
     async fn decide(

@@ -1,13 +1,19 @@
-//! Hosts the tools that an administrator connects through the gateway. Like the tools of a project, they are signed
-//! with the development key and served by a bridge each.
+//! Adds and removes the tools that an administrator connects through the gateway. Like the tools of a project, they are
+//! signed with the development key, and the runner serves them.
 
-use std::{convert::Infallible, fs};
+use std::{
+    collections::BTreeMap,
+    convert::Infallible,
+    fs,
+    path::{Path, PathBuf},
+};
 
 use anyhow::Context as _;
 use bridge::file::{BridgeFile, Remote, Setting};
 use client::{
     api::{Api, ApiTransport},
     failure::Failure,
+    secrets::{read_json, write_private, write_private_json},
 };
 use contracts::{
     bundle::DEVELOPMENT,
@@ -23,53 +29,94 @@ use gateway::connections::{
     discovery::{Discovered, invalid},
 };
 use project::{
+    export::Connected,
     record::Record,
     tools::skills::Server,
     workspace::{Location, Workspace},
 };
 use serde_json::json;
 use skills::signature::Validity;
+use terminal::screen::Screen;
 use tokio::sync::mpsc;
 
 use super::{
     LocalControlPlane,
-    child::Children,
-    directory::{Directory, make_private},
-    servers::Servers,
+    directory::{CONNECTIONS, Directory, make_private},
+    runner::LocalRunner,
 };
 
-/// Each connection is a process.
 const CONNECTIONS_MAX: usize = 50;
 
-/// Owns the bridges.
+/// The directory of the OpenAPI documents. Only `export` needs them, so they stay out of the saved settings.
+const DOCUMENTS: &str = "connection-documents";
+
+type Servers = BTreeMap<SkillKey, Server>;
+
 pub struct Connections<'a> {
     directory: &'a Directory,
     admin: Api,
-    servers: Servers<'a>,
+    runner: &'a LocalRunner<'a>,
+    screen: Screen,
+    servers: Servers,
     requests: mpsc::Receiver<Request>,
     /// The log position of the last change.
     position: Option<Positions>,
+}
+
+pub(super) fn servers_file(data: &Path) -> PathBuf {
+    data.join(CONNECTIONS).join("servers.json")
+}
+
+fn document_file(data: &Path, name: &SkillKey) -> PathBuf {
+    data.join(DOCUMENTS).join(name.as_str())
+}
+
+/// Returns the connections of the data directory `data`.
+pub fn saved(data: &Path) -> anyhow::Result<Vec<Connected>> {
+    let servers: Servers = read_json(&servers_file(data))?.unwrap_or_default();
+    let mut connected = Vec::new();
+    for (name, server) in servers {
+        if let Server::Bridge(file) = server {
+            let document = fs::read(document_file(data, &name)).ok();
+            connected.push(Connected {
+                name,
+                file,
+                document,
+            });
+        }
+    }
+    Ok(connected)
 }
 
 impl<'a> Connections<'a> {
     pub fn new(
         directory: &'a Directory,
         plane: &LocalControlPlane,
-        children: &Children,
+        runner: &'a LocalRunner<'a>,
+        screen: Screen,
     ) -> Result<Self, Failure> {
         make_private(&directory.connections())?;
-        let requests = plane.connections.attach();
+        let servers = read_json(&servers_file(directory.root())).unwrap_or_else(|error| {
+            screen.note("warning", &format!("{error:#}"));
+            None
+        });
         Ok(Self {
             directory,
             admin: Api::new(&plane.context, Role::Admin.as_str(), ApiTransport::Http)?,
-            servers: Servers::load(directory, children.new_group()),
-            requests,
+            runner,
+            screen,
+            servers: servers.unwrap_or_default(),
+            requests: plane.connections.attach(),
             position: None,
         })
     }
 
     pub async fn run(&mut self) -> Infallible {
-        self.servers.start_saved().await;
+        if !self.servers.is_empty() {
+            self.runner
+                .start()
+                .unwrap_or_else(|failure| self.screen.failure(&failure));
+        }
         // A reply fails only if the client has disconnected.
         while let Some(request) = self.requests.recv().await {
             match request {
@@ -81,8 +128,8 @@ impl<'a> Connections<'a> {
                     drop(reply.send(self.remove(name, &caller).await));
                 }
                 Request::Release(names, reply) => {
-                    if let Err(failure) = self.forget(&names).await {
-                        self.servers.screen().failure(&failure);
+                    if let Err(failure) = self.forget(&names) {
+                        self.screen.failure(&failure);
                     }
                     let _ = reply.send(());
                 }
@@ -91,12 +138,8 @@ impl<'a> Connections<'a> {
         std::future::pending().await
     }
 
-    pub async fn stop(self) {
-        self.servers.stop().await;
-    }
-
     fn bridge(&self, name: &SkillKey) -> Option<&BridgeFile> {
-        match self.servers.saved().get(name)? {
+        match self.servers.get(name)? {
             Server::Bridge(file) => Some(file),
             Server::Functions(_) => None,
         }
@@ -112,7 +155,7 @@ impl<'a> Connections<'a> {
                 skills: file.skills.iter().map(|it| it.key.clone()).collect(),
             })
         };
-        self.servers.saved().keys().filter_map(summary).collect()
+        self.servers.keys().filter_map(summary).collect()
     }
 
     async fn workspace(&self) -> Result<Workspace, Failure> {
@@ -148,14 +191,14 @@ impl<'a> Connections<'a> {
 
     async fn require_unused(&self, found: &Discovered) -> Result<(), Rejection> {
         let name = &found.name;
-        if self.servers.saved().len() >= CONNECTIONS_MAX {
+        if self.servers.len() >= CONNECTIONS_MAX {
             let message = format!("there are already {CONNECTIONS_MAX} connections: remove one");
             return Err(invalid("name", message).into());
         }
         let workspace = self.workspace().await?;
         let is_own = |key: &SkillKey| found.bridge.skills.iter().any(|it| it.key == *key);
         let mut skills = workspace.skills.iter();
-        if self.servers.saved().contains_key(name)
+        if self.servers.contains_key(name)
             || Record::of(&workspace.bundle).skills().any(is_own)
             || skills.any(|it| it.status == SkillStatus::Installed && is_own(&it.skill_key))
         {
@@ -166,13 +209,28 @@ impl<'a> Connections<'a> {
     }
 
     async fn serve(&mut self, found: Discovered) -> Result<(), Failure> {
-        let mut servers = self.servers.saved().clone();
-        servers.insert(found.name, Server::Bridge(found.bridge));
-        self.servers.save(&servers)?;
+        let mut servers = self.servers.clone();
+        servers.insert(found.name.clone(), Server::Bridge(found.bridge));
+        if let Some(document) = &found.document {
+            let file = document_file(self.directory.root(), &found.name);
+            make_private(&file.with_file_name(""))?;
+            write_private(&file, document).context("cannot save the API's document")?;
+        }
+        self.save(servers)?;
         if let Some(secret) = found.secret {
             secret.keep().context("cannot save the credential")?;
         }
-        self.servers.start_saved().await;
+        self.runner.run(0, &[found.name]).await;
+        Ok(())
+    }
+
+    fn save(&mut self, servers: Servers) -> anyhow::Result<()> {
+        if servers != self.servers {
+            let file = servers_file(self.directory.root());
+            write_private_json(&file, &servers)
+                .with_context(|| format!("cannot write `{}`", file.display()))?;
+            self.servers = servers;
+        }
         Ok(())
     }
 
@@ -199,18 +257,21 @@ impl<'a> Connections<'a> {
                 self.position = caller.command(OperationName::SkillDisable, &input).await?;
             }
         }
-        self.forget(&[name]).await?;
+        self.forget(&[name])?;
         Ok(self.position.clone())
     }
 
-    /// Stops the bridges, and deletes their credentials.
-    async fn forget(&mut self, names: &[SkillKey]) -> Result<(), Failure> {
+    /// Makes the runner stop the connections, and deletes their credentials.
+    fn forget(&mut self, names: &[SkillKey]) -> Result<(), Failure> {
         let remotes = names.iter().filter_map(|it| remote(self.bridge(it)?));
         let secrets: Vec<_> = remotes.flat_map(|it| it.headers.clone()).collect();
-        let mut servers = self.servers.saved().clone();
+        let mut servers = self.servers.clone();
         servers.retain(|name, _| !names.contains(name));
-        self.servers.stop_replaced(&servers).await;
-        self.servers.save(&servers)?;
+        self.save(servers)?;
+        for name in names {
+            // Only an API has a document.
+            let _ = fs::remove_file(document_file(self.directory.root(), name));
+        }
         for (_, setting) in secrets {
             if let Setting::File(secret) = setting {
                 fs::remove_file(&secret.file).context("cannot delete a credential")?;

@@ -269,6 +269,16 @@ impl Directory {
         self.root.join(PROJECT).join("notices.json")
     }
 
+    /// The channels as they were last applied.
+    pub(super) fn project_channels(&self) -> PathBuf {
+        self.root.join(PROJECT).join("channels.json")
+    }
+
+    /// Where releases before 0.4.0 kept the positions of channels.
+    pub(super) fn channel_positions(&self) -> PathBuf {
+        self.root.join("channels")
+    }
+
     pub(super) fn create_project(&self) -> Result<(), Failure> {
         make_private(&self.root.join(PROJECT))
     }

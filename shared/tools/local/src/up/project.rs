@@ -4,19 +4,16 @@
 //! * [`prepared`]: everything that an edit needs, checked before anything changes
 //! * `confirmation`: asks a person before an edit loosens anything; `answer`: reads their answer in the terminal
 //! * [`host`]: the local key and tokens; `relocation`: a project after a restore
-//! * `runner`: starts the process that runs the tools
-//! * `channels`: runs the project's channels; `schedules`: those edited while `up` was stopped
+//! * `schedules`: those edited while `up` was stopped
 //! * `watch`: detects edits; [`status`]: the outcome of the last one; `applied`: the last version that took effect
 
 mod answer;
-mod applied;
-mod channels;
+pub(super) mod applied;
 mod confirmation;
 pub mod host;
 pub mod pinning;
 pub mod prepared;
 pub(super) mod relocation;
-mod runner;
 pub(super) mod schedules;
 pub mod sign_in;
 pub mod status;
@@ -33,7 +30,11 @@ use client::{
     api::{Api, ApiTransport},
     failure::Failure,
 };
-use contracts::{bundle::Bundle, position::Positions, registry::Role};
+use contracts::{
+    bundle::Bundle,
+    position::{Positions, StreamId},
+    registry::Role,
+};
 use gateway::connections::Endpoint;
 use project::{
     FILE_NAME,
@@ -48,15 +49,14 @@ use terminal::screen::Screen;
 
 use self::{
     applied::Applied,
-    channels::LocalChannels,
     confirmation::{Confirmations, Decision},
     host::LocalHost,
     prepared::Prepared,
-    runner::LocalRunner,
     status::{State, Status},
     watch::Watch,
 };
-use super::{Args, LocalControlPlane, child::Children, directory::Directory, identities};
+use super::{Args, LocalControlPlane, directory::Directory, identities, runner::LocalRunner};
+use crate::gateway_replica::Handle;
 
 const TOPIC: &str = "project";
 
@@ -135,7 +135,7 @@ impl Startup {
     }
 }
 
-fn selected_file(args: &Args) -> PathBuf {
+pub(super) fn selected_file(args: &Args) -> PathBuf {
     args.project.clone().unwrap_or_else(|| FILE_NAME.into())
 }
 
@@ -151,8 +151,8 @@ pub struct Reloader<'a> {
     admin: Api,
     submitter: Api,
     confirmations: Confirmations,
-    runner: LocalRunner<'a>,
-    channels: LocalChannels<'a>,
+    runner: &'a LocalRunner<'a>,
+    gateway: Handle,
     connections: Endpoint,
     watch: Watch,
     notifier: super::Notifier,
@@ -173,10 +173,10 @@ impl<'a> Reloader<'a> {
         startup: &Startup,
         directory: &'a Directory,
         plane: &LocalControlPlane,
-        children: &Children,
+        runner: &'a LocalRunner<'a>,
+        screen: Screen,
     ) -> Result<Self, Failure> {
         let api = |role: Role| Api::new(&plane.context, role.as_str(), ApiTransport::Http);
-        let screen = children.screen();
         status::clear(directory);
         Ok(Self {
             file: startup.file.clone(),
@@ -185,8 +185,8 @@ impl<'a> Reloader<'a> {
             admin: api(Role::Admin)?,
             submitter: api(Role::Submitter)?,
             confirmations: Confirmations::new(api(Role::Submitter)?, api(Role::Approver)?, screen),
-            runner: LocalRunner::new(directory, startup.file.clone(), plane, children.new_group()),
-            channels: LocalChannels::new(directory, plane.channels.clone(), screen),
+            runner,
+            gateway: plane.gateway.clone(),
             connections: plane.connections.clone(),
             watch: startup.watch.clone(),
             notifier: plane.notifier,
@@ -202,8 +202,7 @@ impl<'a> Reloader<'a> {
     pub async fn start(&mut self, startup: Startup) -> Option<Plan> {
         let plan = self.reload(startup.checked, startup.consent).await;
         if plan.is_none() {
-            self.channels.start_saved().await;
-            self.runner.run_applied(self.position.as_ref()).await;
+            self.run_applied().await;
         }
         plan
     }
@@ -229,10 +228,20 @@ impl<'a> Reloader<'a> {
         }
     }
 
-    pub async fn stop(mut self) {
+    pub fn stop(self) {
         status::clear(self.directory);
-        self.channels.stop().await;
-        self.runner.stop().await;
+    }
+
+    /// Waits until the tools and channels have started, or have failed to.
+    async fn run_applied(&self) {
+        let sequence = self
+            .position
+            .as_ref()
+            .map_or(0, |it| it.get(StreamId::Catalogue));
+        tokio::join!(
+            self.gateway.catch_up(sequence),
+            self.runner.run_applied(sequence)
+        );
     }
 
     async fn reload(&mut self, checked: Option<Project>, consent: Consent) -> Option<Plan> {
@@ -342,7 +351,8 @@ impl<'a> Reloader<'a> {
         project: &mut Project,
         mut consent: Consent,
     ) -> Result<Plan, Interruption> {
-        self.channels.unlink_removed(project).await?;
+        // A sender who was removed loses access before the edit is confirmed.
+        self.gateway.catch_up(0).await;
         let mut workspace = self.workspace().await?;
         let replaced = self.replaced(&workspace);
         self.is_replaced = replaced.is_some();
@@ -517,21 +527,13 @@ impl<'a> Reloader<'a> {
             host: &host,
             position: &mut self.position,
         };
-        let result = applier
-            .run()
-            .await
-            .and_then(|()| self.channels.save(project));
-        if result.is_ok() {
-            // A tool in the file replaces a connection with the same name.
-            self.connections
-                .release(prepared.servers.keys().cloned().collect())
-                .await;
-        }
-        self.channels.start_saved().await;
-        if result.is_ok() {
-            self.runner.run_applied(self.position.as_ref()).await;
-        }
-        result
+        applier.run().await?;
+        // A tool in the file replaces a connection with the same name.
+        self.connections
+            .release(prepared.servers.keys().cloned().collect())
+            .await;
+        self.run_applied().await;
+        Ok(())
     }
 
     fn list(&self, changes: &[Change]) {

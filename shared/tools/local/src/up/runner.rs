@@ -1,12 +1,16 @@
 //! Starts the runner, and shows why one of its tools does not run.
 
-use std::{collections::BTreeMap, path::PathBuf, time::Duration};
+use std::{
+    collections::BTreeMap,
+    path::PathBuf,
+    sync::{Mutex, MutexGuard, PoisonError},
+    time::Duration,
+};
 
 use client::{failure::Failure, secrets::read_json};
 use contracts::{
     ids::SkillKey,
     operations::health::{ToolState, ToolStatus},
-    position::{Positions, StreamId},
 };
 use project::tools::skills::Server;
 use terminal::screen::Screen;
@@ -16,14 +20,15 @@ use tokio::{
     time::timeout,
 };
 
-use super::applied::Applied;
 use crate::{
     runner::{Report, STARTED},
     up::{
-        LocalControlPlane,
+        Args, LocalControlPlane,
         bridges::RunningBridge,
         child::{ChildSpec, Children, current_executable},
+        connections,
         directory::Directory,
+        project::{applied::Applied, selected_file},
         readiness::ReadinessCheck,
     },
     worker_login::WorkerLogin,
@@ -36,44 +41,48 @@ const WAIT_MAX: Duration = Duration::from_secs(30);
 
 const REPORTS_MAX: usize = 16;
 
-pub(super) struct LocalRunner<'a> {
+pub struct LocalRunner<'a> {
     directory: &'a Directory,
     file: PathBuf,
     login: WorkerLogin,
     withholds_aws: bool,
     /// Those of `--bridge`. The project takes over their skills if it has the same names.
     bridges: Vec<RunningBridge>,
-    group: Children,
+    screen: Screen,
+    group: Mutex<Children>,
     report: watch::Sender<Option<Report>>,
 }
 
 impl<'a> LocalRunner<'a> {
     pub fn new(
         directory: &'a Directory,
-        file: PathBuf,
+        args: &Args,
         plane: &LocalControlPlane,
-        group: Children,
+        children: &Children,
     ) -> Self {
         Self {
             directory,
-            file,
+            file: selected_file(args),
             login: WorkerLogin::of(&plane.context),
             withholds_aws: plane.withholds_aws,
             bridges: plane.bridges.clone(),
-            group,
+            screen: children.screen(),
+            group: Mutex::new(children.new_group()),
             report: watch::Sender::new(None),
         }
     }
 
     /// Does nothing if it is running.
-    pub fn start(&mut self) -> Result<(), Failure> {
-        if !self.group.is_empty() {
+    pub(super) fn start(&self) -> Result<(), Failure> {
+        let mut group = self.group();
+        if !group.is_empty() {
             return Ok(());
         }
         self.directory.create_project()?;
         let program = current_executable()?;
         let file = self.file.clone();
         let state = self.directory.project_servers();
+        let connections = connections::servers_file(self.directory.root());
         let login = self.login.clone();
         let withholds_aws = self.withholds_aws;
         let mut spec = ChildSpec::new(
@@ -88,6 +97,7 @@ impl<'a> LocalRunner<'a> {
                     .arg(&file)
                     .arg("--state")
                     .arg(&state);
+                command.arg("--connections").arg(&connections);
                 command.args(withholds_aws.then_some("--withhold-aws"));
                 login.pass_to(&mut command);
                 command
@@ -96,13 +106,17 @@ impl<'a> LocalRunner<'a> {
         let (sender, lines) = mpsc::channel(REPORTS_MAX);
         spec.reports = Some(sender);
         // It ends with the runner's supervisor, which owns the sender.
-        tokio::spawn(receive(lines, self.report.clone(), self.group.screen()));
-        self.group.enable_restarts()?;
-        self.group.start_other(spec);
+        tokio::spawn(receive(lines, self.report.clone(), self.screen));
+        group.enable_restarts()?;
+        group.start_other(spec);
         Ok(())
     }
 
-    pub fn applied_tools(&self) -> Vec<SkillKey> {
+    fn group(&self) -> MutexGuard<'_, Children> {
+        self.group.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(super) fn applied_tools(&self) -> Vec<SkillKey> {
         if let Some(applied) = Applied::read(self.directory.root()) {
             return applied.record.tools.into_keys().collect();
         }
@@ -112,37 +126,41 @@ impl<'a> LocalRunner<'a> {
         servers.into_keys().collect()
     }
 
-    /// Waits until the tools that are applied at `position` have started, or have failed to.
-    pub async fn run_applied(&mut self, position: Option<&Positions>) {
+    /// Waits until the tools that are applied at `sequence` have started, or have failed to.
+    pub(super) async fn run_applied(&self, sequence: u64) {
         let names = self.applied_tools();
-        let is_replaced = |it: &mut RunningBridge| it.skills.iter().any(|key| names.contains(key));
-        for bridge in self.bridges.extract_if(.., is_replaced) {
+        let is_replaced = |it: &&RunningBridge| it.skills.iter().any(|key| names.contains(key));
+        for bridge in self.bridges.iter().filter(is_replaced) {
             bridge.stop.cancel();
         }
-        if !names.is_empty()
-            && let Err(failure) = self.start()
-        {
-            self.group.screen().failure(&failure);
+        if !names.is_empty() {
+            self.run(sequence, &[]).await;
+        } else if !self.group().is_empty() {
+            self.settle(sequence, &[]).await;
         }
-        self.settle(position.map_or(0, |it| it.get(StreamId::Catalogue)))
-            .await;
     }
 
-    /// Waits until the runner knows the catalog up to `sequence`, and no tool is starting.
-    async fn settle(&self, sequence: u64) {
-        if self.group.is_empty() {
-            return;
+    /// Starts the runner, and waits for its tools, including these connections.
+    pub(super) async fn run(&self, sequence: u64, connections: &[SkillKey]) {
+        match self.start() {
+            Ok(()) => self.settle(sequence, connections).await,
+            Err(failure) => self.screen.failure(&failure),
         }
+    }
+
+    /// Waits until the runner knows the catalog up to `sequence` and the connections, and no tool is starting.
+    async fn settle(&self, sequence: u64, connections: &[SkillKey]) {
         let is_settled = |report: &Report| {
-            let mut tools = report.status.tools.values();
-            let is_current = report.sequence >= Some(sequence);
-            report.problem.is_some()
-                || (is_current && tools.all(|it| it.state != ToolState::Starting))
+            let tools = &report.status.tools;
+            let is_current = report.problem.is_some() || report.sequence >= Some(sequence);
+            is_current
+                && connections.iter().all(|it| tools.contains_key(it))
+                && tools.values().all(|it| it.state != ToolState::Starting)
         };
         let mut reports = self.report.subscribe();
         let settled = reports.wait_for(|it| it.as_ref().is_some_and(is_settled));
         let is_late = timeout(WAIT_MAX, settled).await.is_err();
-        let screen = self.group.screen();
+        let screen = self.screen;
         let report = self.report.borrow();
         if is_late
             && report
@@ -176,7 +194,8 @@ impl<'a> LocalRunner<'a> {
     }
 
     pub async fn stop(self) {
-        self.group.stop().await;
+        let group = self.group.into_inner();
+        group.unwrap_or_else(PoisonError::into_inner).stop().await;
     }
 }
 

@@ -1,4 +1,4 @@
-//! Reports the channels of the applied project that cannot receive messages at the control plane's address.
+//! Reports the channels of the applied project that cannot receive messages, and why.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -7,12 +7,16 @@ use client::{
     calls,
     context::Context,
 };
-use contracts::{canonical::Digest, ids::ChannelName, problem::Problem, wording::sanitize_text};
+use contracts::{
+    canonical::Digest, ids::ChannelName, operations::health::GetOutput, problem::Problem,
+    registry::OperationName,
+};
 use futures::future::join_all;
 use reqwest::{Client, StatusCode};
 use serde::Deserialize as _;
+use serde_json::json;
 
-use super::{finding::Finding, setup::Setup};
+use super::{finding::Finding, runners, setup::Setup};
 
 const TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -38,6 +42,23 @@ pub async fn findings(api: &Api, context: &Context) -> Vec<Finding> {
         .and_then(|it| it.get("channels"));
     let names = recorded.and_then(|it| BTreeMap::<ChannelName, Digest>::deserialize(it).ok());
     let names = names.unwrap_or_default();
+    if names.is_empty() {
+        return Vec::new();
+    }
+    let health = api
+        .call::<GetOutput>(OperationName::HealthGet, &json!({}))
+        .await;
+    let replicas = health.ok().and_then(|it| it.replicas).unwrap_or_default();
+    let mut findings = Vec::new();
+    for replica in &replicas {
+        for (name, status) in replica.channels.iter().flatten() {
+            findings.extend(runners::finding(&replica.host, name, status));
+        }
+    }
+    if !findings.is_empty() {
+        return findings;
+    }
+    // The ingress may not lead to those gateways.
     let probes = names.keys().map(|name| probe(&http, api, name));
     join_all(probes).await.into_iter().flatten().collect()
 }
@@ -52,14 +73,10 @@ async fn probe(http: &Client, api: &Api, name: &ChannelName) -> Option<Finding> 
     }
     let problem = response.json::<Problem>().await.ok();
     let text = format!("the channel `{name}` is not running at this address");
-    let advice = match problem {
-        Some(problem) if status == StatusCode::SERVICE_UNAVAILABLE => {
-            sanitize_text(&problem.detail)
-        }
-        Some(_) | None => {
-            "run `controlplane service gateway --project FILE`, and route `/channels/` to it"
-                .to_owned()
-        }
+    let advice = if problem.is_some() && status == StatusCode::SERVICE_UNAVAILABLE {
+        "if this lasts, see the gateway's log"
+    } else {
+        "run `controlplane service gateway --project FILE` on every replica, and route `/channels/` to them"
     };
     Some(Finding::warning(text, advice))
 }

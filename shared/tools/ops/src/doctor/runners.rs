@@ -1,24 +1,16 @@
 //! Reports the tools of the project file that a runner does not run, and why.
 
+use std::fmt::Display;
+
 use client::api::Api;
 use contracts::{
-    operations::health::{GetOutput, RunnerStatus, ToolState},
+    operations::health::{GetOutput, RunnerStatus, ToolState, ToolStatus},
     registry::OperationName,
     wording::sanitize_text,
 };
 use serde_json::json;
 
-use super::{
-    finding::{Finding, State},
-    setup::Setup,
-};
-
-pub async fn check(setup: &Setup) -> Vec<Finding> {
-    match setup.api("admin") {
-        Some(api) => evaluate(&list(&api).await.unwrap_or_default()),
-        None => Vec::new(),
-    }
-}
+use super::finding::{Finding, State};
 
 /// Returns `None` if the runners are unknown, or the caller may not see them.
 pub async fn list(api: &Api) -> Option<Vec<RunnerStatus>> {
@@ -32,26 +24,27 @@ pub fn evaluate(runners: &[RunnerStatus]) -> Vec<Finding> {
     let mut findings = Vec::from_iter(compare_keys(runners));
     for runner in runners {
         for (name, tool) in &runner.tools {
-            let Some(text) = tool.describe(name) else {
-                continue;
-            };
-            let state = match tool.state {
-                ToolState::Differs | ToolState::Failed => State::Wrong,
-                ToolState::Starting
-                | ToolState::Running
-                | ToolState::Standby
-                | ToolState::NotInstalled => State::Warning,
-            };
-            let text = format!("on {}, {text}", runner.host);
-            let line = text.split_whitespace().collect::<Vec<_>>().join(" ");
-            findings.push(Finding {
-                state,
-                text: sanitize_text(&line),
-                advice: None,
-            });
+            findings.extend(finding(&runner.host, name, tool));
         }
     }
     findings
+}
+
+/// Returns `None` if a tool or a channel needs no attention.
+pub(super) fn finding(host: &str, name: &impl Display, status: &ToolStatus) -> Option<Finding> {
+    let text = format!("on {host}, {}", status.describe(name)?);
+    let line = text.split_whitespace().collect::<Vec<_>>().join(" ");
+    let state = match status.state {
+        ToolState::Differs | ToolState::Failed => State::Wrong,
+        ToolState::Starting | ToolState::Running | ToolState::Standby | ToolState::NotInstalled => {
+            State::Warning
+        }
+    };
+    Some(Finding {
+        state,
+        text: sanitize_text(&line),
+        advice: None,
+    })
 }
 
 /// Each runner must be able to decrypt what any other one encrypts.
@@ -64,7 +57,7 @@ fn compare_keys(runners: &[RunnerStatus]) -> Option<Finding> {
     with_keys().find_map(|(writer, keys)| {
         let key = keys.first()?;
         let (reader, _) = with_keys().find(|it| !it.1.contains(key))?;
-        let text = format!("the runner on {reader} lacks the credentials key of the runner on {writer}, so users would have to reconnect their accounts");
+        let text = format!("the runner on {reader} lacks the credentials key of the runner on {writer}, so it cannot use the personal accounts that were connected there");
         Some(Finding::problem(sanitize_text(&text), "give all runners the same `CONTROL_PLANE_CREDENTIALS_KEY_FILE`"))
     })
 }

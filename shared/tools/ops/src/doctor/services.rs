@@ -1,11 +1,11 @@
-//! Reports the services of which no replica is connected to the broker. It needs only the API.
+//! Reports the services of which no replica is connected to the broker, and replicas with different session keys. It needs only the API.
 
 use std::time::Duration;
 
 use client::api::Api;
 use contracts::{
     event::Service,
-    operations::health::{GetOutput, ServiceHealth, ServiceState},
+    operations::health::{GetOutput, ReplicaStatus, ServiceHealth, ServiceState},
     registry::OperationName,
     wording::sanitize_text,
 };
@@ -26,7 +26,15 @@ pub async fn findings(api: &Api) -> Result<Vec<Finding>, Finding> {
         api.call::<GetOutput>(OperationName::HealthGet, &input),
     );
     let cause = match health.await {
-        Ok(Ok(health)) => return Ok(health.services.iter().filter_map(evaluate).collect()),
+        Ok(Ok(health)) => {
+            let keys = compare_keys(health.replicas.as_deref().unwrap_or_default());
+            return Ok(health
+                .services
+                .iter()
+                .filter_map(evaluate)
+                .chain(keys)
+                .collect());
+        }
         Ok(Err(failure)) if failure.status().is_none_or(|it| it < 500) => return Ok(Vec::new()),
         Ok(Err(failure)) => sanitize_text(&failure.chain()),
         Err(_) => format!("no response within {} s", TIMEOUT.as_secs()),
@@ -54,6 +62,27 @@ fn evaluate(health: &ServiceHealth) -> Option<Finding> {
         Finding::problem(
             format!("no {name} is connected to the broker, so its work waits"),
             format!("start `controlplane service {name}`, or see its log"),
+        )
+    })
+}
+
+/// Each replica must be able to decrypt what any other one encrypts. Names the replica that disagrees with the most.
+fn compare_keys(replicas: &[ReplicaStatus]) -> Option<Finding> {
+    let disagreements = |one: &ReplicaStatus| {
+        let others = replicas.iter();
+        others
+            .filter(|it| !one.has_key_of(it) || !it.has_key_of(one))
+            .count()
+    };
+    let odd = replicas.iter().max_by_key(|it| disagreements(it))?;
+    let text = format!(
+        "the {} on {} has another session key than the other replicas, so sign-ins and channels fail there",
+        odd.service, odd.host
+    );
+    (disagreements(odd) > 0).then(|| {
+        Finding::problem(
+            sanitize_text(&text),
+            "give the gateway, intake and the projector the same `CONTROL_PLANE_SESSION_KEY_FILE`, and restart them",
         )
     })
 }

@@ -3,7 +3,10 @@
 use std::collections::BTreeMap;
 
 use contracts::{
-    operations::action::{ListInput, ListOutput},
+    operations::{
+        action::{ListInput, ListOutput},
+        health::{RunnerStatus, ToolState},
+    },
     registry::OperationName,
 };
 
@@ -13,12 +16,16 @@ use super::{finding::Finding, runners, setup::Setup};
 pub type Skills = BTreeMap<String, Option<bool>>;
 
 pub async fn check(setup: &Setup) -> Vec<Finding> {
-    let mut findings = check_skills(setup).await;
-    findings.extend(runners::check(setup).await);
+    let runners = match setup.api("admin") {
+        Some(api) => runners::list(&api).await.unwrap_or_default(),
+        None => Vec::new(),
+    };
+    let mut findings = check_skills(setup, &runners).await;
+    findings.extend(runners::evaluate(&runners));
     findings
 }
 
-async fn check_skills(setup: &Setup) -> Vec<Finding> {
+async fn check_skills(setup: &Setup, runners: &[RunnerStatus]) -> Vec<Finding> {
     let Some(api) = setup.api("submitter") else {
         return Vec::new();
     };
@@ -56,12 +63,30 @@ async fn check_skills(setup: &Setup) -> Vec<Finding> {
             None => break,
         }
     }
+    let starting = take_starting(&mut skills, runners);
     let mut findings = evaluate(&skills);
+    findings.extend(starting);
     if !changed.is_empty() {
         findings.push(Finding::problem(
             format!("every call of {} fails: the tool has changed since its import, or no longer exists", changed.join(", ")),
             "run `skill import mcp` again, review and install the new version, and restart the bridge",
         ));
+    }
+    findings
+}
+
+/// Removes the skills that have no worker only because a runner is still starting them, and returns their findings.
+fn take_starting(skills: &mut Skills, runners: &[RunnerStatus]) -> Vec<Finding> {
+    let mut findings = Vec::new();
+    for (name, tool) in runners.iter().flat_map(|it| &it.tools) {
+        if tool.state == ToolState::Starting && skills.get(name.as_str()) == Some(&Some(false)) {
+            skills.remove(name.as_str());
+            let text = format!("`{name}` is still starting, and its calls wait");
+            findings.push(Finding::warning(
+                text,
+                "if this lasts, see the runner's log",
+            ));
+        }
     }
     findings
 }

@@ -93,6 +93,14 @@ impl Converter<'_> {
             .into_iter()
             .find(|it| text.starts_with(it))
             .unwrap_or_default();
+        format!(
+            "{scheme}{}",
+            self.secret(name, text.trim_start_matches(scheme))
+        )
+    }
+
+    /// Moves a value to a file, and returns the reference to it.
+    pub fn secret(&mut self, name: &str, value: &str) -> String {
         let label: String = name
             .chars()
             .filter(|it| it.is_ascii_alphanumeric() || "_-".contains(*it))
@@ -109,9 +117,8 @@ impl Converter<'_> {
             self.key,
             file.display()
         ));
-        let reference = format!("{scheme}${{file:{}}}", file.display());
-        self.secrets
-            .insert(file, text.trim_start_matches(scheme).to_owned());
+        let reference = format!("${{file:{}}}", file.display());
+        self.secrets.insert(file, value.to_owned());
         reference
     }
 

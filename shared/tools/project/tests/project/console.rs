@@ -44,7 +44,7 @@ fn applied(text: &str, workspace: &Workspace) -> Workspace {
 }
 
 fn export(workspace: &Workspace) -> Export {
-    Export::of(workspace, &[], &[], Files::new().0.path()).unwrap()
+    Export::of(workspace, &[], &[], Vec::new(), Files::new().0.path()).unwrap()
 }
 
 fn refunds() -> Value {

@@ -134,3 +134,43 @@ async fn a_connected_api_is_governed_survives_a_restart_and_can_be_removed() {
     assert_eq!(actions["total"], 0);
     world.type_in(&["replay", "--all"]).exits(0);
 }
+
+#[tokio::test]
+async fn export_returns_a_connected_api_with_and_without_a_project() {
+    let shop = shop();
+    let mut world = World::up_with(&["--allow-private-tools"]).await;
+    let mut request = connection(&shop, &json!({ "type": "string" }));
+    let connect = async |world: &World, request: &mut Value| {
+        request["reviewed"] = post(world, "/connection-previews", request).await["digest"].clone();
+        post(world, "/connections", request).await;
+    };
+    connect(&world, &mut request).await;
+    let status = world.ask(&["status"]);
+    assert_eq!(status["runners"][0]["tools"]["shop"]["state"], "running");
+
+    let files = directory();
+    let file = files.path().join("controlplane.yaml");
+    let path = file.to_str().unwrap();
+    world.type_in(&["export", "--project", path]).exits(0);
+    assert!(!fs::read_to_string(&file).unwrap().contains(KEY));
+    world.stop().await;
+    world
+        .again_with(&["--project", path, "--yes", "--allow-private-tools"])
+        .await;
+    // The file has taken over, with its own copy of the credential.
+    assert_eq!(credentials(&world), 0);
+    let entry = call(&world, "list", "a").await;
+    let trace = json!({ "executionId": entry["executionId"], "includePayloads": true });
+    let (_, trace) = send(&world, "approver", Method::POST, "/v1/trace.get", &trace).await;
+    assert_contains(&trace, r#""accepted":true"#);
+
+    request["name"] = json!("outlet");
+    connect(&world, &mut request).await;
+    let both = files.path().join("both.yaml");
+    let both = both.to_str().unwrap();
+    world.type_in(&["export", "--project", both]).exits(0);
+    let checked = world.type_in(&["check", "--project", both]);
+    checked
+        .exits(0)
+        .stdout_has_all(&["shop: list", "outlet: list"]);
+}

@@ -119,7 +119,7 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
         lines.push(String::new());
         lines.extend(protection::render_warnings(screen, &warnings));
         let state = if !is_runnable {
-            "; `up` cannot apply it on this machine, because of the last warnings"
+            "; it cannot run on this machine, because of the last warnings"
         } else if unapplied.is_empty() {
             ""
         } else {

@@ -1,17 +1,21 @@
 //! `export`: writes a project file that describes a workspace.
 
-use std::path::PathBuf;
+use std::{
+    fs,
+    path::{Path, PathBuf},
+};
 
 use client::failure::Failure;
-use contracts::{operations::notice::ListOutput, registry::OperationName};
+use contracts::{bundle::Bundle, operations::notice::ListOutput, registry::OperationName};
 use local::up::{
+    connections,
     directory::Settings,
     project::status::{Saved, State},
 };
 use project::{
     bundle_directory,
     export::{CEDAR_DIRECTORY, Export},
-    loaded::lock_path,
+    loaded::{Project, lock_path},
     workspace::{Location, Workspace},
 };
 use serde_json::json;
@@ -39,33 +43,15 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
         )));
     }
     let root = super::root_of(file)?;
-    let session = global.session("admin")?;
-    let data = global.context_sibling("");
-    let saved = Saved::read(&data);
-    let mut workspace = Workspace::fetch(&session.api, Location::Remote, None).await?;
-    if let Some(status) = saved.map(|it| it.current(&data, Some(&workspace.bundle)))
-        && status.state == State::Applied
-        && global.selected_workspace().is_none()
-    {
-        return Err(Failure::Usage(format!(
-            "`{}` already describes this workspace: use that file",
-            status.file.display()
-        )));
+    let export = Box::pin(describe(args.bridges, &root, global)).await?;
+    for (path, document) in &export.documents {
+        let path = root.join(path);
+        // The document of an earlier export may be there already.
+        if !fs::read(&path).is_ok_and(|it| it == *document) {
+            super::create(&path, document)?;
+        }
     }
-    let generated = local::up::project::new_workspace();
-    if let Some(principals) = &mut workspace.principals {
-        principals.retain(|it| generated.principal(it.id.as_str()).is_none());
-    }
-    let notices: ListOutput = session
-        .api
-        .call(OperationName::NoticeList, &json!({}))
-        .await?;
-    let mut bridges = args.bridges;
-    if bridges.is_empty() {
-        bridges = Settings::saved_bridges(&global.context_sibling(""));
-    }
-    let export = Export::of(&workspace, &notices.rules, &bridges, &root)?;
-    if export.file.cedar.is_some() {
+    if export.cedar != Bundle::default() {
         bundle_directory::write(&root.join(CEDAR_DIRECTORY), &export.cedar)?;
     }
     super::write_private_files(&root, &export.secrets)?;
@@ -73,7 +59,7 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
         export.lock.write(&lock)?;
     }
     super::create(file, &export.text()?)?;
-    let screen = session.screen;
+    let screen = global.screen();
     screen.print_result(&json!({ "file": file, "notes": export.notes }), || {
         let notes = export.notes.iter().map(|it| screen.labeled("note", it));
         let done = format!(
@@ -89,4 +75,44 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
         ));
     }
     Ok(())
+}
+
+async fn describe(
+    mut bridges: Vec<PathBuf>,
+    root: &Path,
+    global: &GlobalArgs,
+) -> Result<Export, Failure> {
+    let session = global.session("admin")?;
+    let data = global.context_sibling("");
+    let is_local = global.selected_workspace().is_none();
+    let saved = is_local.then(|| Saved::read(&data)).flatten();
+    let connected = if is_local {
+        connections::saved(&data)?
+    } else {
+        Vec::new()
+    };
+    let mut workspace = Workspace::fetch(&session.api, Location::Remote, None).await?;
+    if let Some(status) = saved.map(|it| it.current(&data, Some(&workspace.bundle)))
+        && status.state == State::Applied
+    {
+        if connected.is_empty() {
+            return Err(Failure::Usage(format!(
+                "`{}` already describes this workspace: use that file",
+                status.file.display()
+            )));
+        }
+        return Export::of_project(&Project::load(&status.file)?, connected, root);
+    }
+    let generated = local::up::project::new_workspace();
+    if let Some(principals) = &mut workspace.principals {
+        principals.retain(|it| generated.principal(it.id.as_str()).is_none());
+    }
+    let notices: ListOutput = session
+        .api
+        .call(OperationName::NoticeList, &json!({}))
+        .await?;
+    if bridges.is_empty() {
+        bridges = Settings::saved_bridges(&data);
+    }
+    Export::of(&workspace, &notices.rules, &bridges, connected, root)
 }

@@ -45,6 +45,14 @@ pub struct Args {
     /// This host's copy of the project file, whose channels to run
     #[arg(long, value_name = "FILE", requires = "workspace", env = names::PROJECT, hide_env_values = true)]
     project: Option<PathBuf>,
+    /// File in which to remember the applied channels, so that they start again while the copy has other edits
+    #[arg(
+        long,
+        value_name = "FILE",
+        env = "CONTROL_PLANE_GATEWAY_STATE",
+        hide_env_values = true
+    )]
+    state: Option<PathBuf>,
     /// Workspace of that project
     #[arg(long, env = names::WORKSPACE, hide_env_values = true)]
     workspace: Option<WorkspaceId>,
@@ -101,6 +109,7 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
         login: args.broker.login(args.nats_url, args.nats_user, workspace),
         session_key: args.session_key_file,
         project: args.project,
+        state: args.state,
     };
     let stop = Stop::on_signals()?.graceful_token();
     workers::start_logging();

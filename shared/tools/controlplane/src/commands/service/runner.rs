@@ -41,6 +41,8 @@ pub struct Args {
     workspace: Option<WorkspaceId>,
     #[arg(long, hide = true)]
     withhold_aws: bool,
+    #[arg(long, hide = true)]
+    connections: Option<PathBuf>,
 }
 
 pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
@@ -48,6 +50,7 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
         login: workers::require_broker(args.login(global)?)?,
         file: args.project,
         state: args.state,
+        connections: args.connections,
         scope: Scope::Everything,
         withholds_aws: args.withhold_aws,
     };
@@ -55,7 +58,7 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
     workers::start_logging();
     let workspace = settings.login.workspace.as_str();
     tracing::info!(project = %settings.file.display(), workspace, "{STARTED}");
-    let connecting = Box::pin(runner::connect(&settings.login));
+    let connecting = Box::pin(local::follower::connect(&settings.login));
     if let Some(worker) = stop.graceful_token().run_until_cancelled(connecting).await {
         let worker = worker?;
         workers::rotate_credentials(&worker, &settings.login.workspace);

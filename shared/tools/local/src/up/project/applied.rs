@@ -13,7 +13,7 @@ const FILE: &str = "project-applied.json";
 pub(super) const REPLACED: &str = "another version of the project has been applied since this copy: update this copy, unless you mean to undo that";
 
 #[derive(Serialize, Deserialize)]
-pub(super) struct Applied {
+pub(in crate::up) struct Applied {
     /// The digest of the file, without its comments and layout.
     content: Digest,
     pub record: Record,

@@ -1,6 +1,6 @@
 //! A sign-in belongs to the control plane, and not to the gateway that issued it.
 
-use std::fs;
+use std::{fs, path::Path};
 
 use auth::{
     principals::token_hash,
@@ -10,12 +10,16 @@ use auth::{
 use contracts::canonical::Digest;
 use harness::world::{World, command};
 use serde_json::json;
-use testkit::process::Process;
+use testkit::{process::Process, time::poll};
 
 use super::{Client, VERIFIER, assert_challenge, body, send, text};
 
 /// Starts another gateway beside the one in `up`, and returns a client of it.
 async fn replica(world: &World, client: &Client) -> (Process, Client) {
+    replica_with_key(world, client, &world.data().join("secrets/sessions.key")).await
+}
+
+async fn replica_with_key(world: &World, client: &Client, key: &Path) -> (Process, Client) {
     let secret = |name: &str| world.data().join("secrets").join(name);
     let mut gateway = command(&["service", "gateway", "--listen", "0", "--url", &client.url]);
     gateway
@@ -24,7 +28,7 @@ async fn replica(world: &World, client: &Client) -> (Process, Client) {
             "CONTROL_PLANE_NATS_PASSWORD_FILE",
             secret("gateway.password"),
         )
-        .env("CONTROL_PLANE_SESSION_KEY_FILE", secret("sessions.key"))
+        .env("CONTROL_PLANE_SESSION_KEY_FILE", key)
         .env("CONTROL_PLANE_ADDRESS_FILE", world.path("gateway.address"));
     let process = Process::spawn("gateway", gateway, &world.path("gateway.log"));
     process.line("the gateway is running").await;
@@ -61,6 +65,40 @@ async fn any_gateway_continues_a_sign_in() {
     assert_eq!(third.list_tools(&latest).await.status(), 200);
     assert_eq!(third.refresh(&tokens).await["error"], "invalid_grant");
     assert_challenge(&first.list_tools(&latest).await, "revoked");
+}
+
+#[tokio::test]
+async fn a_gateway_with_another_session_key_is_reported_and_signs_nobody_out() {
+    let world = World::up().await;
+    let first = Client::register(&world).await;
+    let prompt = body(first.get(&first.consent_path(&[]))).await;
+    let waiting = first.get(&format!("/oauth/consent/{}", text(&prompt, "ticket")));
+    let waiting = tokio::spawn(body(waiting));
+    let allow = first.post(&format!("/oauth/consent/{}", text(&prompt, "code")));
+    send(allow.bearer_auth(super::token_of(&world, "submitter"))).await;
+    let tokens = first.redeem(&waiting.await.unwrap(), VERIFIER).await;
+
+    let key = world.path("other.key");
+    fs::write(&key, "2".repeat(64)).unwrap();
+    let (process, second) = replica_with_key(&world, &first, &key).await;
+    assert_eq!(second.list_tools(&tokens).await.status(), 503);
+    assert_eq!(
+        second.refresh(&tokens).await["error"],
+        "temporarily_unavailable"
+    );
+    assert_eq!(send(second.get("/readyz")).await.status(), 503);
+    let problem = world.ask(&["status"])["services"][0]["text"].to_string();
+    assert!(
+        problem.contains("the gateway on") && problem.contains("another session key"),
+        "{problem}"
+    );
+    assert_eq!(first.list_tools(&tokens).await.status(), 200);
+
+    process.term();
+    poll("the gateway leaves", async || {
+        world.ask(&["status"])["services"] == json!([])
+    })
+    .await;
 }
 
 #[tokio::test]

@@ -1,0 +1,218 @@
+//! One replica of the gateway: the MCP endpoint, its sign-in, and a project's channels. `service gateway` and `up` both run it.
+
+use std::{future::pending, path::PathBuf, sync::Arc, time::Duration};
+
+use axum::Router;
+use channels::{Cursors, Endpoint};
+use client::{api::TokenClient, context::Context, failure::Failure};
+use contracts::{operations::health::ReplicaStatus, runner::GATEWAY};
+use edge::http::mcp::address::Address;
+use gateway::{channel_route, oauth, session_key::SessionKey};
+use mcp::{authorization::Authorization, http::McpEndpoint};
+use shared_state::{Scope, Store};
+use terminal::screen::Screen;
+use tokio::{
+    sync::{mpsc, oneshot},
+    time::timeout,
+};
+use tokio_util::sync::CancellationToken;
+use worker::Worker;
+
+use crate::{
+    applied_channels::{self, AppliedChannels, Tokens},
+    follower::{Follower, User, lasting_id},
+};
+
+/// How long a caller waits for the replica to catch up. Senders retry if it takes longer.
+const CATCH_UP_MAX: Duration = Duration::from_secs(15);
+
+pub struct Settings {
+    pub key: Arc<SessionKey>,
+    pub worker: Worker,
+    pub store: Storage,
+    pub api: TokenClient,
+    pub address: Address,
+    /// The origin at which providers reach the channels.
+    pub url: String,
+    /// How the channels reach the API, and their workspace.
+    pub context: Context,
+    /// Without one, there are no channels.
+    pub project: Option<ProjectFiles>,
+}
+
+/// Where sign-ins and the positions of channels are kept.
+pub enum Storage {
+    Broker,
+    /// For a broker that an earlier release has configured. It lacks the gateway's user, so `worker` is a worker's.
+    Directory(PathBuf),
+}
+
+pub struct ProjectFiles {
+    /// This host's copy of the project file.
+    pub file: PathBuf,
+    /// Whether other hosts may run the channels as long as the file does not exist.
+    pub is_optional: bool,
+    /// See [`applied_channels::Settings::state`].
+    pub state: Option<PathBuf>,
+    /// The directory in which releases before 0.4.0 kept the positions of channels.
+    pub earlier_positions: PathBuf,
+}
+
+pub struct Replica {
+    pub oauth: Arc<oauth::Server>,
+    pub store: Store,
+    pub handle: Handle,
+    endpoint: Endpoint,
+    channels: Option<AppliedChannels>,
+    follower: Follower,
+    /// Absent if the broker user may not report it.
+    status: Option<ReplicaStatus>,
+    requests: mpsc::Receiver<CatchUp>,
+}
+
+#[derive(Clone)]
+pub struct Handle(mpsc::Sender<CatchUp>);
+
+struct CatchUp {
+    sequence: u64,
+    done: oneshot::Sender<()>,
+}
+
+impl Handle {
+    /// Waits until the replica has read the project's files, and knows the catalog up to `sequence` or has failed to.
+    pub async fn catch_up(&self, sequence: u64) {
+        let (done, finished) = oneshot::channel();
+        let waiting = async {
+            // Both fail only if the replica has stopped.
+            let _ = self.0.send(CatchUp { sequence, done }).await;
+            let _ = finished.await;
+        };
+        let _ = timeout(CATCH_UP_MAX, waiting).await;
+    }
+}
+
+impl Replica {
+    pub async fn open(settings: Settings, screen: Screen) -> Result<Self, Failure> {
+        let Settings {
+            key,
+            worker,
+            store,
+            api,
+            address,
+            url,
+            context,
+            project,
+        } = settings;
+        let (store, user) = match store {
+            Storage::Broker => (
+                Store::in_broker(&worker, Scope::gateway(), key.clone()),
+                User::Gateway,
+            ),
+            Storage::Directory(path) => (Store::in_directory(path, key.clone()), User::Worker),
+        };
+        let is_shared = user == User::Gateway;
+        let status = edge::replica::describe(GATEWAY, Some(&key.shared()));
+        let oauth = oauth::Server::open(Arc::clone(&key), &store, api, address)?;
+        let follower = Follower::new(worker.clone(), context.workspace.clone(), user).await;
+        let endpoint = Endpoint::default();
+        let mut channels = None;
+        if let Some(project) = project {
+            let settings = applied_channels::Settings {
+                cursors: Cursors::Shared {
+                    store: store.clone(),
+                    holder: lasting_id(project.state.as_deref()).map(|it| it.to_string()),
+                    earlier: project.earlier_positions,
+                },
+                // A directory would keep a file for every stranger.
+                rates: is_shared.then(|| store.clone()),
+                file: project.file,
+                is_optional: project.is_optional,
+                state: project.state,
+                context,
+                url,
+                tokens: Tokens::SessionKey(key),
+            };
+            channels = Some(AppliedChannels::new(settings, endpoint.clone(), worker, screen).await);
+        } else {
+            endpoint.expect([].into());
+        }
+        let (sender, requests) = mpsc::channel(1);
+        Ok(Self {
+            oauth: Arc::new(oauth),
+            store,
+            handle: Handle(sender),
+            endpoint,
+            channels,
+            follower,
+            status: is_shared.then_some(status),
+            requests,
+        })
+    }
+
+    /// `stop` ends the responses that stream.
+    pub fn routes(&self, stop: CancellationToken) -> Router {
+        let oauth = Arc::clone(&self.oauth);
+        let authorization =
+            Authorization::new(oauth.api.clone(), oauth.address.clone(), oauth.clone());
+        McpEndpoint::new(authorization)
+            .routes(stop.clone())
+            .merge(oauth.routes(stop))
+            .merge(channel_route::to(&self.endpoint))
+    }
+
+    /// Follows `apply` until `stop`, and then waits for the replies that are being posted.
+    pub async fn run(mut self, stop: CancellationToken) {
+        stop.run_until_cancelled(Box::pin(self.follow())).await;
+        if let Some(channels) = &mut self.channels {
+            channels.stop().await;
+        }
+        self.follower.leave().await;
+    }
+
+    async fn follow(&mut self) {
+        let mut waiting: Vec<CatchUp> = Vec::new();
+        loop {
+            self.check_key();
+            let follower = &self.follower;
+            if let Some(channels) = &mut self.channels {
+                channels.reconcile(follower).await;
+            }
+            let is_cut_off = follower.is_denied || follower.lost_at.is_some();
+            let is_done = |it: &mut CatchUp| is_cut_off || follower.sequence() >= Some(it.sequence);
+            for request in waiting.extract_if(.., is_done) {
+                let _ = request.done.send(());
+            }
+            let status = self.status();
+            tokio::select! {
+                response = self.follower.check_in(status) => self.follower.receive(response).await,
+                () = files_changed(self.channels.as_ref()) => {}
+                Some(request) = self.requests.recv() => waiting.push(request),
+            }
+        }
+    }
+
+    fn check_key(&self) {
+        let was_right = self.oauth.check_key().is_ok();
+        let applied = self.follower.applied.as_ref();
+        self.oauth
+            .set_wrong_key(applied.is_some_and(|it| it.lacks_session_key));
+        if was_right && let Err(reason) = self.oauth.check_key() {
+            tracing::error!("{reason}");
+        }
+    }
+
+    fn status(&self) -> Option<ReplicaStatus> {
+        let known = self.channels.as_ref().zip(self.follower.applied.as_ref());
+        Some(ReplicaStatus {
+            channels: known.and_then(|(channels, applied)| channels.statuses(&applied.channels)),
+            ..self.status.clone()?
+        })
+    }
+}
+
+async fn files_changed(channels: Option<&AppliedChannels>) {
+    match channels {
+        Some(channels) => channels.changed().await,
+        None => pending().await,
+    }
+}
