@@ -23,7 +23,8 @@ import tempfile
 import textwrap
 import threading
 import time
-from collections.abc import Iterator
+import tomllib
+from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from pathlib import Path
@@ -40,7 +41,7 @@ import network as networks  # noqa: E402
 import notes_project  # noqa: E402
 import rolling  # noqa: E402
 from dependencies import cache_directory  # noqa: E402
-from provider import Provider, openssl  # noqa: E402
+from provider import POSTS, Provider, openssl  # noqa: E402
 from seaweed import Seaweed  # noqa: E402
 
 OPERATIONS = DEPLOY.parent / "shared" / "docs" / "operations"
@@ -59,7 +60,7 @@ COPY_PROJECT = re.compile(r"^for host in n1 n2; do rsync (.*) project/ \$host:(\
 HELLO = {"steps": [{"id": "hello", "uses": "core.echo/echo", "with": {"message": "hello"}}]}
 # Packages preinstalled on each host, in addition to minimal Debian. They include those that the page installs from
 # Debian, because the hosts cannot reach a mirror.
-SYSTEM = "ca-certificates,dbus,nginx-light,openssl,python3,rsync,systemd,systemd-sysv"
+SYSTEM = "ca-certificates,dbus,nginx-light,openssl,python3,python3-venv,rsync,systemd,systemd-sysv"
 RELEASE = "bookworm"
 TOOLS = ("debootstrap", "systemd-nspawn", "ip", "nsenter", "openssl")
 BOOT_WITHIN_S = 60
@@ -109,6 +110,23 @@ def debian() -> Path:
                 raise networks.Impossible(f"debootstrap failed: {run.stdout[-500:]}{run.stderr[-500:]}")
             root.rename(target)
     return target
+
+
+def download_wheels(target: Path) -> None:
+    """The hosts cannot reach an index, so they get the packages that the project's functions need."""
+    project = tomllib.loads((DEPLOY.parent / "shared/sdk/python/pyproject.toml").read_text())
+    wanted = [*project["build-system"]["requires"], *project["project"]["dependencies"],
+              *project["project"]["optional-dependencies"]["skill"]]  # fmt: skip
+    subprocess.run([sys.executable, "-m", "pip", "download", "--quiet", "--only-binary=:all:", "--python-version=3.11",
+                    "--dest", target, *wanted], check=True)  # fmt: skip
+
+
+def until(holds: Callable[[], bool], what: str) -> None:
+    deadline = time.monotonic() + STEP_WITHIN_S
+    while not holds():
+        if time.monotonic() > deadline:
+            raise Failed(f"timed out waiting for {what}")
+        time.sleep(0.5)
 
 
 class Host:
@@ -211,6 +229,7 @@ class Production:
         self.exports = ""
         try:
             self.provide()
+            download_wheels(root / "wheels")
             base = debian()
             for name in HOSTS:
                 self.hosts[name] = Host(name, self.network.places[name], base, root)
@@ -258,6 +277,8 @@ class Production:
         host.write("usr/local/share/ca-certificates/public.crt", (self.root / "public-ca.crt").read_bytes())
         host.write("etc/nginx/tls/tls.crt", (self.root / "public.crt").read_bytes())
         host.write("etc/nginx/tls/tls.key", (self.root / "public.key").read_bytes(), 0o600)
+        shutil.copytree(self.root / "wheels", host.root / "opt/wheels")
+        host.write("etc/pip.conf", "[global]\nno-index = true\nfind-links = /opt/wheels\n")
         for package in packages:
             host.write(f"root/{package.name}", package.read_bytes())
 
@@ -270,9 +291,20 @@ class Production:
         host.write("root/cluster/etc/identity-providers.json", providers())
         for name, text in notes_project.FILES.items():
             host.write(f"root/{name}", text)
-        self.operate("dpkg --install control-plane_*.deb")
-        self.operate("controlplane check --project project/controlplane.yaml")
+        self.operate("dpkg --install ./*.deb")
+        self.operate("cd project; controlplane skill new greetings --language python")
+        self.run_locally()
         self.storage.create_bucket()
+
+    def run_locally(self) -> None:
+        """Runs the project under `up`, as its author did."""
+        self.hosts[OPERATOR].write("root/greet.json", json.dumps(notes_project.draft("ann")))
+        self.operate(f"""cd project
+            CHAT_SECRET={notes_project.CHAT_SECRET} controlplane up > ../up.log 2>&1 &
+            until grep -q 'Press Ctrl-C' ../up.log; do kill -0 $! || {{ cat ../up.log; exit 1; }}; sleep 0.2; done
+            controlplane intent submit Greet --draft ../greet.json --watch
+            controlplane doctor
+            kill $!; wait $!""")
 
     def token(self) -> str:
         roles = {"roles": ["cp-submitter"]}
@@ -320,10 +352,18 @@ class Production:
         self.operate("controlplane --context submitter intent submit Hello --draft hello.json --watch")
         self.operate("controlplane evidence checkpoint --keep log.checkpoint")
         report = self.operate("controlplane doctor")
-        total = json.loads(self.operate("controlplane --json execution list"))["total"]
+        total = sum(it["text"] == "Hello" for it in self.executions())
         if total != executions or "behind the log" not in report:
             raise Failed(f"expected a backup and {executions} executions, and found {total}:\n{report}")
         return report
+
+    def executions(self, options: str = "") -> list[Any]:
+        pages = self.operate(f"controlplane --json execution list --all {options}").splitlines()
+        return [it for page in pages for it in json.loads(page)["items"]]
+
+    def has_posted(self, text: str) -> bool:
+        posts = self.provider.published / POSTS
+        return posts.exists() and text in posts.read_text()
 
     def lose_host(self) -> None:
         """Uses the project through both ingresses, and then through one while the other's host is down."""
@@ -335,11 +375,24 @@ class Production:
         for ingress in (first, second) * 4:
             ingress.read_notes(tokens)
         second.send_event("before")
+        waiting = first.greet("stranger", token)
+        until(lambda: self.has_posted(waiting), "the notification")
+        invitation = self.operate("cat project/.control-plane-private/carol.token").strip()
+        approver = json.loads(first.post("/v1/invitations", {"invitation": invitation}))["token"]
+        runs = len(self.executions("--schedule minute"))
+
         self.hosts["n1"].close()
         began = time.monotonic()
         second.read_notes(second.refresh(tokens))
         second.send_event("after")
         print(f"{time.monotonic() - began:5.1f} s  a sign-in, a personal account and a channel outlast n1", flush=True)
+        # The public name still resolves to the lost host, as it would until a load balancer has noticed.
+        self.operate(f"sed '/ n1 /d' /etc/hosts > hosts; cat hosts > /etc/hosts; echo {approver} > carol.token")
+        self.operate(f"controlplane login carol --url https://{PUBLIC} --token-file carol.token")
+        self.operate(f"controlplane --context carol approve {waiting} --yes")
+        until(lambda: any(it["executionId"] == waiting for it in self.executions("--status completed")), "the call")
+        until(lambda: len(self.executions("--schedule minute --status completed")) > runs, "a scheduled run")
+        print(f"{time.monotonic() - began:5.1f} s  so do a waiting call, a function and a schedule", flush=True)
 
     def maintain(self) -> str:
         """Follows maintenance.md, with a rotated password and a host that has lost its files."""

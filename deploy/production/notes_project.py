@@ -19,9 +19,21 @@ VERIFIER = "v" * 43
 # Long enough for the brokers to notice a lost host and elect new leaders.
 WITHIN_S = 90
 
+# It has every section that needs a process or a principal.
 PROJECT = {
-    "tools": {"notes": {"command": ["python3", "./notes_server.py"], "personal": {"env": "KEY"}}},
+    "tools": {
+        "notes": {"command": ["python3", "./notes_server.py"], "personal": {"env": "KEY"}},
+        "greetings": {"functions": "./greetings"},
+    },
     "people": {"bob": "agent"},
+    "teams": {"desk": ["carol"]},
+    "agents": ["helper"],
+    "timeZone": "Europe/Berlin",
+    "rules": [{"ask": "greetings/greet", "when": {"name": "stranger"}, "approvers": ["desk"]}],
+    "budgets": {"greetings": {"tools": "greetings", "limit": "1000 per day"}},
+    "examples": [{"call": "greetings/greet", "with": {"name": "stranger"}, "expect": "ask"}],
+    "schedules": {"minute": {"cron": "* * * * *", "call": "greetings/greet", "with": {"name": "clock"}}},
+    "notifications": {"desk": {"kind": "slack", "urlFile": "desk.url", "private": True}},
     "channels": {
         "chat": {"kind": "telegram", "secret": "${CHAT_SECRET}", "token": "${CHAT_SECRET}", "users": {"1": "bob"},
                  "apiUrl": "https://id.example.com",
@@ -32,8 +44,13 @@ PROJECT = {
 FILES = {
     "project/controlplane.yaml": json.dumps(PROJECT, indent=1),
     "project/notes_server.py": Path(__file__).with_name("notes_server.py").read_text(),
+    "project/desk.url": "https://id.example.com/notices\n",
     "cluster/etc/gateway.env": f"CHAT_SECRET={CHAT_SECRET}\n",
 }
+
+
+def draft(name: str) -> Json:
+    return {"steps": [{"id": "greet", "uses": "greetings/greet", "with": {"name": name}}]}
 
 
 class Failed(Exception):
@@ -96,6 +113,11 @@ class Ingress:
                 break
         if "notes of ann" not in result:
             raise Failed(f"the call did not use the personal account: {result}")
+
+    def greet(self, name: str, token: str) -> str:
+        """Submits a call of the function, and returns the ID of its execution."""
+        intent = {"text": "Greet", "draft": draft(name), "workspaceId": "demo", "channelKey": f"follow:{name}"}
+        return str(json.loads(self.post("/v1/intent.submit", intent, token))["executionId"])
 
     def send_event(self, word: str) -> None:
         """A channel acknowledges a message only once its intent is stored."""

@@ -16,6 +16,8 @@ from typing import Any
 def text(content: bytes) -> str:
     return base64.urlsafe_b64encode(content).rstrip(b"=").decode()
 
+POSTS = "posts"
+
 
 def openssl(*words: str | Path, given: bytes = b"") -> bytes:
     return subprocess.run(["openssl", *words], input=given, capture_output=True, check=True).stdout
@@ -51,6 +53,15 @@ class Provider:
 class Documents(http.server.SimpleHTTPRequestHandler):
     def guess_type(self, path: Any) -> str:
         return "application/json"
+
+    def do_POST(self) -> None:
+        """Also stands in for a chat, and keeps what is posted to it."""
+        body = self.rfile.read(int(self.headers["Content-Length"]))
+        with (Path(self.directory) / POSTS).open("ab") as posts:
+            posts.write(body + b"\n")
+        self.send_response(200)
+        self.end_headers()
+        self.wfile.write(b'{"ok": true}')
 
     def log_message(self, format: str, *args: Any) -> None:
         pass
