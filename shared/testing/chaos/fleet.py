@@ -199,6 +199,7 @@ class Fleet:
         self.disks: dict[str, Disk] = {}
         # Additional environment variables for the services.
         self.settings: dict[str, str] = {}
+        self.entry_points = set(WORKERS.values())
         self.identities = {name: {"id": name, "token": secrets.token_hex(32)} for name in GRANTS}
         self.broker_names = [f"n{number}" for number in range(1, options.servers + 1)]
         for directory in ("logs", "run", "keys", "brokers", "ledger"):
@@ -244,17 +245,20 @@ class Fleet:
         self.direct_url = ",".join(f"nats://{join(ports['client'])}" for ports in self.brokers.values())
         for name in self.broker_names:
             self.until(partial(self.is_healthy, name), f"{name} to be ready")
+        self.install("--storage", str(self.root / "storage"))
+
+    def install(self, *options: str) -> None:
         self.controlplane(
             "install", "--nats-url", self.direct_url, "--streams", str(self.options.streams),
             "--nats-password-file", str(self.passwords / "installer.password"),
             "--replicas", str(self.options.servers), "--durability", self.options.durability,
-            "--storage", str(self.root / "storage"),
+            *options,
         )  # fmt: skip
 
     def broker_config(self, name: str) -> str:
         ports = self.brokers[name]
         store = self.root / "brokers" / name
-        serves = [word for entry in sorted(set(WORKERS.values())) for word in ("--serves", entry)]
+        serves = [word for entry in sorted(self.entry_points) for word in ("--serves", entry)]
         config = self.controlplane(
             "broker-config", "--passwords", str(self.passwords), "--listen", join(ports["client"]),
             "--store", str(store), "--streams", str(self.options.streams),

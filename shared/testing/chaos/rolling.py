@@ -3,7 +3,8 @@
 
 Runs three brokers and two instances of each service behind nginx with `deploy/ingress/nginx.conf`, while submitting
 intents and reading lists. No request may be rejected, be interrupted or return a server error, and every execution must
-finish. Exit code 0: the test passed; 1: it failed; 2: it could not run.
+finish. With `--from`, the processes start as an earlier release, and are upgraded as the manual describes.
+Exit code 0: the test passed; 1: it failed; 2: it could not run.
 """
 
 import argparse
@@ -26,6 +27,7 @@ from typing import Any
 
 import fleet as fleets
 import network as networks
+import upgrade
 from chronicle import Chronicle
 
 HERE = Path(__file__).resolve().parent
@@ -88,6 +90,7 @@ class Load:
         self.wrong: list[str] = []
         self.executions: set[str] = set()
         self.slowest = 0.0
+        self.uses = "core.echo/echo"
         self.lock = threading.Lock()
         self.over = threading.Event()
 
@@ -104,7 +107,7 @@ class Load:
             thread.join()
 
     def submit(self, number: int) -> None:
-        steps = [{"id": "say", "uses": "core.echo/echo", "with": {"message": str(number)}}]
+        steps = [{"id": "say", "uses": self.uses, "with": {"message": str(number)}}]
         body = {"workspaceId": fleets.WORKSPACE, "text": f"Say {number}", "draft": {"steps": steps}}
         answer = self.ask("POST", "/v1/intents", json.dumps(body), {"Idempotency-Key": f"rolling-{number}"})
         if answer:
@@ -146,6 +149,8 @@ def restart(fleet: fleets.Fleet, load: Load, chronicle: Chronicle) -> None:
         process.down(signal.SIGTERM)
         enough = load.statuses.total() + ANSWERS_WITHOUT
         fleet.until(partial(load.has_answers, enough), f"responses without {process.name}")
+        if process.role != "broker":
+            process.command = [fleet.binary(process.role)]
         process.up()
         fleet.until(partial(is_ready, fleet, process), f"{process.name} to be ready")
         chronicle.tell("restarted", f"{process.name}, {time.monotonic() - began:.1f} s")
@@ -166,6 +171,7 @@ def arguments() -> argparse.Namespace:
     add("--load", type=float, default=5.0, metavar="R", help="submissions per second (default: 5)")
     add("--binaries", type=Path, metavar="DIR", default=HERE.parents[2] / "target" / "debug",
         help="directory of the service binaries (default: target/debug)")  # fmt: skip
+    add("--from", dest="earlier", type=Path, metavar="FILE", help="the `controlplane` binary of an earlier release")
     add("--nats-server", type=Path, metavar="FILE", help="default: the one from deploy/get-nats-server")
     options = parser.parse_args()
     options.binaries = options.binaries.resolve()
@@ -187,6 +193,7 @@ def main() -> int:
         network = networks.Loopback([*fleets.HOSTS, "w", *brokers])
         fleet = fleets.Fleet(options, network, root, chronicle)
         parts.append(fleet)
+        release = upgrade.EarlierRelease(fleet, options.earlier.resolve()) if options.earlier else None
         fleet.start_brokers(fleets.nats_server(options.nats_server))
         clients = {name: ports["client"] for name, ports in fleet.brokers.items()}
         relay = networks.Relay(network, [*fleets.HOSTS, "w"], clients)
@@ -200,16 +207,24 @@ def main() -> int:
         fleet.add("nginx", "ingress", network.hub, [nginx, "-c", str(config)])
         load = Load(fleet.identities[fleets.SUBMITTERS[0]]["token"], port, trust, options.load)
         fleet.until(lambda: load.ask("GET", "/v1/executions?limit=1") is not None, "the ingress to respond")
+        if release:
+            load.uses = release.run_project()
         load.statuses.clear()
         load.wrong.clear()
         running = threading.Thread(target=load.run)
         running.start()
         try:
+            if release:
+                release.upgrade_brokers()
             restart(fleet, load, chronicle)
+            if release:
+                release.replace_bridge(load.statuses.total)
         finally:
             load.over.set()
             running.join()
         left = fleet.uncompleted(load.executions, END_WITHIN_S)
+        if release:
+            load.wrong += release.verify(len(load.executions))
     except (networks.Impossible, Missing) as reason:
         print(f"cannot: {reason}", file=sys.stderr)
         return 2
