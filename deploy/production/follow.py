@@ -353,6 +353,8 @@ class Production:
         self.operate("controlplane evidence checkpoint --keep log.checkpoint")
         report = self.operate("controlplane doctor")
         total = sum(it["text"] == "Hello" for it in self.executions())
+        if "does not report whether a worker" in report:
+            raise Failed(f"`doctor` cannot tell whether the tools are running:\n{report}")
         if total != executions or "behind the log" not in report:
             raise Failed(f"expected a backup and {executions} executions, and found {total}:\n{report}")
         return report

@@ -205,6 +205,7 @@ async fn usable_actions(api: &Api, id: ExecutionId) -> Result<Vec<ActionSummary>
     let _turn = LISTING.lock().await;
     let mut input = action::ListInput {
         omit_denied: None,
+        ask_all_servers: None,
         for_execution: Some(id),
         limit: Some(LIMIT_MAX),
         text: None,

@@ -80,6 +80,7 @@ pub(crate) async fn query(
 ) -> Result<ListOutput, ErrorData> {
     let input = ListInput {
         omit_denied: selection.omits_denied.then_some(true),
+        ask_all_servers: None,
         for_execution: None,
         text: selection.label.map(str::to_owned),
         skill_key: selection.skill.clone(),

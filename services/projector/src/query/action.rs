@@ -20,7 +20,10 @@ use futures::future::join_all;
 use policy::{offered::Offer, usable::ActionFilter};
 
 use super::{Findings, cursor::ListId, policy::engines::Bundle};
-use crate::{log, ownership, query_context::Api};
+use crate::{log, ownership, query_context::Api, workers::Survey};
+
+/// The number of queries that one skill sends to the broker at a time.
+const CONCURRENT_CHECKS: usize = 64;
 
 /// An action of an installed skill.
 struct AvailableAction<'c> {
@@ -83,8 +86,15 @@ pub async fn list(
     let last = if more { found.last() } else { None };
     let next_cursor =
         last.map(|last| list_id.cursor_after(&format!("{} {}", last.skill.pin.key, last.name)));
-    let connected = check_workers(api, workspace, &found).await;
-    let changed = changed_tools(api, workspace, &found).await;
+    let survey = Survey {
+        workers: &api.workers,
+        journal: api.host.journal.as_ref(),
+        asks_all_servers: input.ask_all_servers == Some(true),
+    };
+    let (connected, changed) = futures::join!(
+        check_workers(&survey, workspace, &found),
+        changed_tools(&survey, workspace, &found)
+    );
     let summary = |available: &AvailableAction<'_>| ActionSummary {
         is_tool_changed: changed
             .contains(&available.qualified_name())
@@ -236,7 +246,7 @@ fn current_skills<'c>(
 
 /// Checks whether a worker is connected for each entry point. Each entry point is queried only once.
 async fn check_workers<'c>(
-    api: &Api,
+    survey: &Survey<'_>,
     workspace: &WorkspaceId,
     available: &[AvailableAction<'c>],
 ) -> BTreeMap<&'c str, Option<bool>> {
@@ -247,44 +257,34 @@ async fn check_workers<'c>(
             EntryPoint::Builtin(_) | EntryPoint::Caller => None,
         })
         .collect();
-    let checks = names.into_iter().map(async |name| {
-        let journal = api.host.journal.as_ref();
-        (
-            name,
-            api.workers.is_connected(journal, workspace, name).await,
-        )
-    });
+    let checks = names
+        .into_iter()
+        .map(async |name| (name, survey.is_connected(workspace, name).await));
     join_all(checks).await.into_iter().collect()
 }
 
 /// Returns the names of the actions whose MCP tools have changed. Actions are queried only if their skill has any.
 async fn changed_tools(
-    api: &Api,
+    survey: &Survey<'_>,
     workspace: &WorkspaceId,
     available: &[AvailableAction<'_>],
 ) -> BTreeSet<String> {
-    let journal = api.host.journal.as_ref();
     let skills = available.chunk_by(|one, next| one.skill.pin == next.skill.pin);
     let checks = skills.map(async |actions| {
-        let mut changed = Vec::new();
         let Some(tool) = actions.iter().find(|it| it.definition.mcp.is_some()) else {
-            return changed;
+            return Vec::new();
         };
-        let workers = &api.workers;
-        if !workers
-            .is_tool_changed(journal, workspace, tool.skill, None)
-            .await
-        {
-            return changed;
+        if !survey.is_tool_changed(workspace, tool.skill, None).await {
+            return Vec::new();
         }
-        for action in actions {
-            let name = Some(action.name.as_str());
-            if workers
-                .is_tool_changed(journal, workspace, action.skill, name)
-                .await
-            {
-                changed.push(action.qualified_name());
-            }
+        let mut changed = Vec::new();
+        for batch in actions.chunks(CONCURRENT_CHECKS) {
+            let checks = batch.iter().map(async |action| {
+                let is_changed =
+                    survey.is_tool_changed(workspace, action.skill, Some(action.name.as_str()));
+                is_changed.await.then(|| action.qualified_name())
+            });
+            changed.extend(join_all(checks).await.into_iter().flatten());
         }
         changed
     });

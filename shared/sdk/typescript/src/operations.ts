@@ -117,6 +117,11 @@ export interface AccessListOutput {
  * version that a plan uses if it does not specify one. Not in the reference contract.
  */
 export interface ActionListInput {
+  /**
+   * Asks every server of a broker cluster about `isServed` and `isToolChanged`, which can take two seconds. Otherwise,
+   * they are omitted unless the first server to respond has the worker.
+   */
+  askAllServers?: boolean;
   /** The minimum log position that the response must reflect. */
   atLeast?: string;
   /** The `nextCursor` from the previous response. Use the same filters. */

@@ -25,6 +25,9 @@ message! {
         for_execution: ExecutionId,
         /// Omits the actions that policy denies to the caller over MCP, whatever the inputs, time and task state.
         omit_denied: bool,
+        /// Asks every server of a broker cluster about `isServed` and `isToolChanged`, which can take two seconds.
+        /// Otherwise, they are omitted unless the first server to respond has the worker.
+        ask_all_servers: bool,
         #[schemars(extend("minimum" = 1, "maximum" = LIMIT_MAX))]
         limit: u32,
         /// The `nextCursor` from the previous response. Use the same filters.

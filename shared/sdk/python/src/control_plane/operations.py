@@ -127,6 +127,9 @@ class ActionListInput(TypedDict):
     """`controlPlane.action.list`: Lists the available actions, ordered by skill and action. For each skill, it returns
     the version that a plan uses if it does not specify one. Not in the reference contract."""
 
+    # Asks every server of a broker cluster about `isServed` and `isToolChanged`, which can take two seconds. Otherwise,
+    # they are omitted unless the first server to respond has the worker.
+    askAllServers: NotRequired[bool]
     # The minimum log position that the response must reflect.
     atLeast: NotRequired[str]
     # The `nextCursor` from the previous response. Use the same filters.

@@ -92,8 +92,14 @@ async fn print_report(global: &GlobalArgs) -> Result<(), Failure> {
     let session = global.session("admin")?;
     let api = &session.api;
     let mut tools: BTreeMap<SkillKey, Tools> = BTreeMap::new();
-    let actions: Option<Vec<ActionSummary>> =
-        calls::if_permitted(calls::all_items(api, OperationName::ActionList, json!({})).await)?;
+    let actions: Option<Vec<ActionSummary>> = calls::if_permitted(
+        calls::all_items(
+            api,
+            OperationName::ActionList,
+            json!({ "askAllServers": true }),
+        )
+        .await,
+    )?;
     for action in actions
         .into_iter()
         .flatten()

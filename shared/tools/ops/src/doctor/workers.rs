@@ -33,6 +33,7 @@ async fn check_skills(setup: &Setup, runners: &[RunnerStatus]) -> Vec<Finding> {
     let mut changed = Vec::new();
     let mut input = ListInput {
         omit_denied: None,
+        ask_all_servers: Some(true),
         for_execution: None,
         text: None,
         skill_key: None,

@@ -172,6 +172,11 @@ async fn a_new_rule_stops_a_call_that_was_already_pending() {
     let status =
         || office.world.ask(&["execution", "get", &id])["execution"]["failure"]["code"].clone();
     eventually(|| (status() == "POLICY_BLOCKED").then_some(())).await;
+    let log = office.world.type_in(&["log", &id]).out;
+    assert!(
+        log.contains("enied") && !log.contains("The tool reported"),
+        "{log}"
+    );
     assert!(office.calls().is_empty());
     office.world.replays_without_differences();
 }

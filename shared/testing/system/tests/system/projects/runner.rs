@@ -12,7 +12,7 @@ use super::{Shop, call};
 use crate::{
     cli::assert_contains,
     mock::ThreadServer,
-    world::{World, directory, type_in},
+    world::{World, directory, kill9, type_in},
 };
 
 /// A host with its own copy of a project.
@@ -148,7 +148,15 @@ async fn a_session_stays_with_its_runner_until_another_takes_over() {
     })
     .await;
 
-    for _ in 0..8 {
+    for number in 0..8 {
+        if number == 4 {
+            kill9(world.pid_of("nats-server"));
+            poll("the control plane recovers", async || {
+                let status = world.type_in(&["--json", "status"]).out;
+                status.contains("\"services\":[]") && status.contains("\"isUnserved\":false")
+            })
+            .await;
+        }
         world.watch(&submit(&world)).exits(0);
     }
     first.runner.term();
@@ -158,6 +166,24 @@ async fn a_session_stays_with_its_runner_until_another_takes_over() {
     .await;
     world.watch(&submit(&world)).exits(0);
     assert_eq!(fs::read_to_string(record).unwrap(), "1 2 3 4 5 6 7 8 1 ");
+}
+
+#[tokio::test]
+async fn a_secret_that_disappears_is_reported() {
+    let shop = Shop::new("");
+    let entry = shop
+        .tools()
+        .replace("' }", "', headers: { X-Key: '${file:shop.key}' } }");
+    fs::write(shop.file(), entry).unwrap();
+    let world = World::up().await;
+    apply(&world, &shop);
+    let host = Host::start(&world);
+    let secret = host.copy.path().join("shop.key");
+    fs::write(&secret, "the key of the shop").unwrap();
+    host.pull(&shop);
+    reports(&world, "running", "").await;
+    fs::remove_file(&secret).unwrap();
+    reports(&world, "running", "shop.key").await;
 }
 
 #[tokio::test]

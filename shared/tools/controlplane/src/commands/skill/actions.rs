@@ -35,6 +35,7 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
     let session = global.session("submitter")?;
     let mut input = ListInput {
         omit_denied: None,
+        ask_all_servers: Some(true),
         for_execution: None,
         text: args.text,
         skill_key: args.skill,
