@@ -8,6 +8,7 @@
 
 mod destinations;
 mod grants;
+mod installations;
 mod schedules;
 pub mod work;
 
@@ -75,7 +76,34 @@ impl<H: Host> Applier<'_, H> {
         let caller = self.admin.current_principal().await?;
         let schedules = self.with_owners(&work, &caller);
         self.check_grants(&work, &caller, &schedules).await?;
-        self.remove(&work).await?;
+        let (lowerings, installations) = self.separate_lowerings(&work, installations).await?;
+        let mut lowered = Vec::new();
+        let activated = async {
+            self.install_lowerings(&lowerings, &mut lowered).await?;
+            self.activate(&work).await
+        };
+        if let Err(failure) = activated.await {
+            self.withdraw_lowerings(&lowered).await;
+            return Err(failure);
+        }
+        for manifest in installations {
+            self.install(&manifest).await?;
+        }
+        self.disable_other_versions(&work).await?;
+        self.cancel_stranded().await?;
+        self.set_principals().await?;
+        self.change_roles(Direction::Add).await?;
+        if self.changes_access() {
+            calls::wait_for_principals().await;
+        }
+        self.set_schedules(&work, &schedules).await?;
+        self.refresh_destinations().await;
+        Ok(())
+    }
+
+    /// Withdraws what the file removes, and activates its policy.
+    async fn activate(&mut self, work: &Work<'_>) -> Result<(), Failure> {
+        self.remove(work).await?;
         // The policy records which roles the file has added, so it must never list fewer than their holders have.
         self.change_roles(Direction::Withdraw).await?;
         if let Some(input) = &work.notices {
@@ -96,18 +124,6 @@ impl<H: Host> Applier<'_, H> {
             let output = activated.map_err(explain_second_person)?;
             self.advance(output.position);
         }
-        for manifest in installations {
-            self.install(manifest).await?;
-        }
-        self.disable_other_versions(&work).await?;
-        self.cancel_stranded().await?;
-        self.set_principals().await?;
-        self.change_roles(Direction::Add).await?;
-        if self.changes_access() {
-            calls::wait_for_principals().await;
-        }
-        self.set_schedules(&work, &schedules).await?;
-        self.refresh_destinations().await;
         Ok(())
     }
 
@@ -198,28 +214,6 @@ impl<H: Host> Applier<'_, H> {
                     .await,
             )?;
         }
-        Ok(())
-    }
-
-    async fn install(&mut self, manifest: SkillManifest) -> Result<(), Failure> {
-        let digest = manifest.artifact.digest.clone();
-        let installed = match calls::request_install(
-            self.admin,
-            manifest.clone(),
-            digest.clone(),
-            None,
-        )
-        .await
-        {
-            // The log shows a reason only for an installation that lowers a risk. The server decides whether a
-            // second administrator must confirm it.
-            Err(failure) if failure.is_lowering() => {
-                let reason = format!("set in {FILE_NAME}");
-                calls::request_install(self.admin, manifest, digest, Some(reason)).await
-            }
-            installed => installed,
-        };
-        self.advance(installed?.position);
         Ok(())
     }
 

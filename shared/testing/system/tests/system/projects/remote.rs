@@ -89,6 +89,39 @@ async fn a_remote_apply_needs_a_signature_and_a_second_person_to_lower_a_risk() 
 }
 
 #[tokio::test]
+async fn an_edit_that_lowers_a_tool_changes_nothing_until_it_is_confirmed() {
+    let shop = Shop::new("rules:\n  - deny: shop/list\n");
+    let file = shop.file();
+    let world = World::up().await;
+    let (key, second) = make_production(&world);
+    let apply = ["apply", "--project", &file, "--key", &key, "--yes"];
+    let apply_as_second = || type_in(&[&["--context", &second], &apply[..]].concat());
+    type_in(&["check", "--project", &file]).exits(0);
+    world.type_in(&apply).exits(0);
+    let runner = world.spawn("runner", &["service", "runner", "--project", &file]);
+    runner.line("serving").await;
+
+    // Both the tool and the policy need a second administrator.
+    let lowered = shop.tools().replace(
+        "' }",
+        "', overrides: { drop: { effect: read, risk: low } } }",
+    );
+    fs::write(&file, format!("{lowered}trial: true\n")).unwrap();
+    world
+        .type_in(&apply)
+        .exits(1)
+        .stderr_has("lowers an effect or a risk of `shop`");
+    assert_eq!(call(&world, "list", "a").await["outcome"], "denied");
+    apply_as_second().exits(1).stderr_has("trial mode starts");
+    assert_eq!(call(&world, "list", "b").await["outcome"], "denied");
+    assert_eq!(call(&world, "drop", "a").await["outcome"], "waiting");
+
+    world.type_in(&apply).exits(0);
+    assert_eq!(call(&world, "list", "c").await["outcome"], "done");
+    world.replays_without_differences();
+}
+
+#[tokio::test]
 async fn a_missing_token_delays_no_denial() {
     let shop = Shop::new("");
     let mail = format!(
