@@ -8,6 +8,7 @@ use auth::{
     secret::Secret,
 };
 use client::failure::Failure;
+use contracts::facts::facts_digest;
 use host::clock::{Ambient as _, System};
 use serde::{Serialize, de::DeserializeOwned};
 use serde_json::Value;
@@ -35,6 +36,14 @@ impl SessionKey {
     pub fn channel_token(&self, pass: &ChannelPass) -> String {
         let token = pass.token(&self.0, System.random_bytes());
         token.unwrap_or_else(|| unreachable!("a pass is serializable"))
+    }
+
+    /// Lets replicas compare a secret. Without the key, the result does not help to guess it.
+    pub fn fingerprint(&self, secret: &impl Serialize) -> String {
+        // The nonce derives from the value, so it repeats only for the same value.
+        let nonce = *facts_digest(secret).bytes();
+        let sealed = self.0.seal(Purpose::Fingerprint, secret, nonce);
+        facts_digest(&sealed).to_string().chars().take(8).collect()
     }
 
     pub(crate) fn delegation_token(&self, delegation: &Delegation) -> String {

@@ -28,7 +28,7 @@ pub trait ProjectCopy: Send + Sync {
 
 pub(crate) struct Definitions {
     pub file: Destinations,
-    pub project: Option<Box<dyn ProjectCopy>>,
+    pub project: Option<Arc<dyn ProjectCopy>>,
 }
 
 pub(crate) struct Available {

@@ -62,7 +62,7 @@ pub async fn start(host: Arc<Host>, config: Config) -> anyhow::Result<Work> {
 pub fn start_with(
     host: Arc<Host>,
     config: &Config,
-    project: Option<Box<dyn ProjectCopy>>,
+    project: Option<Arc<dyn ProjectCopy>>,
 ) -> anyhow::Result<Work> {
     let path = config.notices_file.as_deref();
     let file = match project {

@@ -73,12 +73,14 @@ impl CheckIns {
         Some(runners)
     }
 
-    /// Returns all replicas, without the channels of other workspaces.
+    /// Returns all replicas, without the projects of other workspaces.
     pub fn replicas(&self, workspace: &WorkspaceId) -> Vec<ReplicaStatus> {
         let mut replicas = Vec::new();
         for (own, mut status) in self.replicas.all() {
             if own != *workspace {
                 status.channels = None;
+                status.channel_secrets = None;
+                status.missing_destinations = None;
             }
             replicas.push(status);
         }

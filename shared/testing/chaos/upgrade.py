@@ -45,8 +45,8 @@ class EarlierRelease:
 
     def serve(self, name: str, *words: str) -> None:
         fleet = self.fleet
-        command = [fleet.binary("controlplane"), *words, f"--project={self.project}", f"--nats-url={fleet.direct_url}",
-                   f"--nats-password-file={fleet.passwords}/worker.password", f"--workspace={fleets.WORKSPACE}"]  # fmt: skip
+        command = [fleet.binary("controlplane"), *words, f"--project={self.project}", f"--nats-url={fleet.direct_url}"]
+        command += [f"--nats-password-file={fleet.passwords}/worker.password", f"--workspace={fleets.WORKSPACE}"]
         process = fleet.add(name, "tools", fleet.network.hub, command)
         fleet.until(partial(process.has_said, "worker::serve: serving"), f"the {name} to serve")
 

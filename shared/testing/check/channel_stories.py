@@ -393,7 +393,9 @@ class ChannelCheck(Check):
             self.send(self.unreported)
             self.processes.forget(bridge)
 
-    def gateway(self, name: str, project: str = "served.yaml", ready: str = "/channels/telegram") -> tuple[subprocess.Popen[bytes], str]:
+    def gateway(
+        self, name: str, project: str = "served.yaml", ready: str = "/channels/telegram", **variables: str
+    ) -> tuple[subprocess.Popen[bytes], str]:
         data = self.root / ".control-plane"
         context = json.loads((data / "context.json").read_text())
         address, log = self.root / f"{name}.address", self.root / f"{name}.log"
@@ -402,7 +404,7 @@ class ChannelCheck(Check):
             f"--url={context['url']}", f"--nats-url={context['natsUrl']}", f"--workspace={context['workspace']}",
             f"--nats-password-file={data}/secrets/gateway.password", f"--session-key-file={data}/secrets/sessions.key",
         ]  # fmt: skip
-        gateway = self.processes.start(command, log, cwd=self.root, env=self.env)
+        gateway = self.processes.start(command, log, cwd=self.root, env=self.env | variables)
         self.processes.until(gateway, log, ready)
         self.processes.until(gateway, log, "the gateway is running")
         return gateway, f"http://{address.read_text().strip()}"
@@ -436,6 +438,13 @@ class ChannelCheck(Check):
         self.url = current
         problems = json.dumps(self.command("status")["channels"])
         expect("`outdated.yaml` does not have the applied version" in problems, "it is not reported", problems)
+        gateway.terminate()
+        self.processes.wait(gateway, WITHIN_S)
+
+    def wrong_secret(self) -> None:
+        gateway, _ = self.gateway("mistaken", SECRET="another secret")
+        problems = json.dumps(self.command("status")["channels"])
+        expect("different secrets for `telegram`" in problems, "it is not reported", problems)
         gateway.terminate()
         self.processes.wait(gateway, WITHIN_S)
 
@@ -529,6 +538,7 @@ def main() -> int:
             ("a shared control plane runs only the applied channels", check.shared),
             ("gateways need no tokens, post each status once, and replace a killed one", check.replicas),
             ("an outdated gateway makes senders retry, and is reported", check.outdated_replica),
+            ("a gateway with another secret is reported", check.wrong_secret),
             ("gateways share a sender's limit", check.shared_rate),
             ("separate services post the file's approvals, and accept its voters", check.shared_approvals),
         ]

@@ -75,6 +75,17 @@ impl Channel {
     /// as a success.
     async fn keeps_key(&self, id: ExecutionId) -> Result<bool, Problem> {
         let found = client::calls::execution(&self.api, id, None).await;
+        if found
+            .as_ref()
+            .is_err_and(|it| it.has_code(Code::ExecutionNotFound))
+        {
+            // Its outcome is unknown here, so the sender must not take this as a success.
+            let detail = format!(
+                "execution {id} has the same `key`, and is not visible to this channel, which may have been removed and added \
+                 since: check its outcome, or use another key"
+            );
+            return Err(Problem::new(Code::IdempotencyConflict, detail));
+        }
         let earlier = found.map_err(|it| problem(&it))?.execution;
         if earlier.status == Status::Rejected {
             return Ok(false);

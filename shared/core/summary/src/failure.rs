@@ -42,7 +42,7 @@ pub fn describe_stop(code: &str) -> Option<&'static str> {
     let causes = [
         (
             FailureCode::SkillUnavailable,
-            "The tool was disabled or removed",
+            "The tool was disabled, replaced or removed",
         ),
         (
             FailureCode::DeadlineExceeded,

@@ -28,6 +28,7 @@ pub enum Purpose {
     GatewayState,
     RelayedClick,
     Invitation,
+    Fingerprint,
 }
 
 impl Purpose {
@@ -44,6 +45,7 @@ impl Purpose {
             Self::GatewayState => b"control-plane gateway state 1",
             Self::RelayedClick => b"control-plane relayed click 1",
             Self::Invitation => b"control-plane invitation 1",
+            Self::Fingerprint => b"control-plane fingerprint 1",
         }
     }
 }

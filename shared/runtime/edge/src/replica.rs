@@ -1,4 +1,4 @@
-//! Reports a replica to the projectors, so that `doctor` can compare the session keys of all replicas.
+//! Reports a replica to the projectors, so that `doctor` can compare all replicas.
 
 use std::{fs, sync::Arc};
 
@@ -23,26 +23,35 @@ pub fn describe(service: &str, session_key: Option<&Seal>) -> ReplicaStatus {
         host: host_name(),
         session_keys: session_key.map_or_else(Vec::new, |it| it.fingerprints().to_vec()),
         channels: None,
+        channel_secrets: None,
+        missing_destinations: None,
     }
 }
 
 /// Reports until the service stops.
 pub async fn report(host: Arc<Host>, status: ReplicaStatus) {
     while !host.shutdown.is_cancelled() {
-        send(&host, Some(&status)).await;
-        let pause = sleep(CHECK_IN_INTERVAL);
-        host.shutdown.run_until_cancelled(pause).await;
+        send(&host, &WorkspaceId::global(), Some(&status)).await;
+        pause(&host).await;
     }
-    send(&host, None).await;
+    send(&host, &WorkspaceId::global(), None).await;
 }
 
-async fn send(host: &Host, status: Option<&ReplicaStatus>) {
+/// Waits until the next report is due, or the service stops.
+pub async fn pause(host: &Host) {
+    host.shutdown
+        .run_until_cancelled(sleep(CHECK_IN_INTERVAL))
+        .await;
+}
+
+/// Without a status, the projectors forget this replica.
+pub async fn send(host: &Host, workspace: &WorkspaceId, status: Option<&ReplicaStatus>) {
     let check_in = CheckIn {
         id: facts_digest(&(host.service.as_str(), host.incarnation.to_string())),
         status,
         known: None,
     };
-    let subject = replica_subject(host.service.as_str(), &WorkspaceId::global());
+    let subject = replica_subject(host.service.as_str(), workspace);
     let payload = serde_json::json!(check_in).to_string();
     if let Err(error) = host.journal.broadcast(subject, payload.into()).await {
         tracing::debug!(%error, "a report of this replica was lost");

@@ -155,7 +155,6 @@ pub fn for_service(
             // Searches and erasure requests include rejected inbox messages.
             publish.push(format!("$JS.API.STREAM.MSG.GET.{REJECTED}"));
 
-            publish.push(replica_subject(service.as_str(), &WorkspaceId::global()));
             subscribe.extend(["cp.api.>".to_owned(), "$SRV.>".to_owned()]);
             publish.extend([
                 format!("{CROSS_ACCOUNT_PREFIX}>"),
@@ -171,10 +170,6 @@ pub fn for_service(
         publish.push(format!("{APPLIED_ROOT}.>"));
         // The projector reports each service's backlog to operators.
         publish.extend(consumer_info_subjects(streams));
-    }
-    if service == Service::Executor {
-        // The order of timers is the queue of a concurrency limit.
-        publish.push(format!("$JS.API.STREAM.MSG.GET.{TIMERS}"));
     }
     if service == Service::Intake {
         // Intake checks the backlog before accepting more work.
@@ -221,6 +216,8 @@ pub fn for_service(
     match service {
         Service::Executor => {
             publish.push("cp.skill.>".to_owned());
+            // The order of timers is the queue of a concurrency limit.
+            publish.push(format!("$JS.API.STREAM.MSG.GET.{TIMERS}"));
             subscribe.push(format!("{TURNS_ROOT}.>"));
         }
         // These services also write to executions, so they may request that the executor pause its appends.
@@ -230,11 +227,22 @@ pub fn for_service(
         Service::Projector | Service::Notifier => {}
     }
     publish.extend(access::service_subjects(service));
+    publish.extend(check_in_subject(service));
     Permissions {
         publish,
         deny_publish: denied,
         subscribe,
         ..Permissions::default()
+    }
+}
+
+fn check_in_subject(service: Service) -> Option<String> {
+    match service {
+        Service::Intake | Service::Projector => {
+            Some(replica_subject(service.as_str(), &WorkspaceId::global()))
+        }
+        Service::Notifier => Some(format!("{REPLICA_ROOT}.{service}.*")),
+        Service::Planner | Service::Verifier | Service::Executor => None,
     }
 }
 

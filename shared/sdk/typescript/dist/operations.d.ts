@@ -2274,11 +2274,18 @@ export interface ToolStatus {
 }
 /** What one replica of a service reports about itself. */
 export interface ReplicaStatus {
+    /** A fingerprint of the secrets of each running channel. It is keyed with the session key. */
+    channelSecrets?: Record<string, string>;
     /** The applied channels. Set only for a gateway that has a copy of this workspace's project. */
     channels?: Record<string, ToolStatus>;
     host: string;
+    /**
+     * The applied destinations that this replica cannot use, with the reasons. Set only for a notifier that has a copy of
+     * this workspace's project.
+     */
+    missingDestinations?: Record<string, string>;
     service: string;
-    /** A short fingerprint of each session key, starting with the one that encrypts. */
+    /** A short fingerprint of each session key, starting with the one that encrypts. The notifier has none. */
     sessionKeys: string[];
 }
 /** What a runner reports about itself. */
@@ -2318,7 +2325,9 @@ export interface HealthGetOutput {
     externalPlannerConnected?: boolean;
     /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
     position?: string;
-    /** The replicas of the gateway, intake and the projector that have reported within the last 25 seconds. */
+    /**
+     * The replicas of the gateway, intake, the projector and the notifier that have reported within the last 25 seconds.
+     */
     replicas?: ReplicaStatus[];
     /**
      * The runners of this workspace's project that have reported within the last 25 seconds. Omitted if that is unknown.

@@ -159,9 +159,10 @@ impl AppliedChannels {
                     settings::principal(name)
                 ),
             ),
-            None if self.endpoint.check(name.as_str()).is_ok() => {
-                ToolStatus::new(ToolState::Running)
-            }
+            None if self.endpoint.check(name.as_str()).is_ok() => ToolStatus {
+                reason: (!self.copy.has(name, channel.entry)).then(|| self.copy.difference(name)),
+                ..ToolStatus::new(ToolState::Running)
+            },
             None => ToolStatus::because(
                 ToolState::Starting,
                 "it cannot reach the API or the shared state yet: see the gateway's log",
@@ -171,6 +172,21 @@ impl AppliedChannels {
             .iter()
             .map(|(name, it)| (name.clone(), status(name, it)));
         (!self.is_idle()).then(|| statuses.collect())
+    }
+
+    pub fn secret_fingerprints(&self) -> Option<BTreeMap<ChannelName, String>> {
+        let Tokens::SessionKey(key) = &self.settings.tokens else {
+            return None;
+        };
+        let fingerprint = |it: &settings::Settings| {
+            key.fingerprint(&[&it.secret, &it.token, &it.app_token, &it.verify_token])
+        };
+        let channels = self.started.as_ref()?.0.channels.iter();
+        Some(
+            channels
+                .map(|(name, it)| (name.clone(), fingerprint(it)))
+                .collect(),
+        )
     }
 
     /// Makes senders retry, and waits for the replies that are being posted.

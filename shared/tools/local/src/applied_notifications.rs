@@ -3,17 +3,19 @@
 //! Their addresses and secrets come from this host's copy, and only if it has the applied version. Neither an API token
 //! nor an edit of the copy is therefore enough to redirect notifications.
 
-use std::sync::Arc;
+use std::{collections::BTreeMap, sync::Arc};
 
 use async_trait::async_trait;
 use auth::watched::Stamp;
 use contracts::{
     canonical::Digest,
     ids::{DestinationName, WorkspaceId},
+    operations::health::ReplicaStatus,
 };
 use domain::catalogue::ActivePolicy;
 use edge::{
     config::{Config, ProjectLocation},
+    replica,
     serve::Work,
 };
 use host::process::Host;
@@ -25,7 +27,7 @@ use project::{
     loaded::Project,
     notifications::{self, Versions},
 };
-use tokio::{sync::Mutex, task::spawn_blocking};
+use tokio::{sync::Mutex, task::spawn_blocking, time::Instant};
 
 struct AppliedNotifications {
     location: ProjectLocation,
@@ -55,9 +57,12 @@ struct Loaded {
 pub async fn start(host: Arc<Host>, config: Config) -> anyhow::Result<Work> {
     let copy = config.project.clone().map(|location| {
         let state = Mutex::default();
-        Box::new(AppliedNotifications { location, state }) as Box<dyn ProjectCopy>
+        Arc::new(AppliedNotifications { location, state })
     });
-    notifier::start_with(host, &config, copy)
+    if let Some(copy) = copy.clone() {
+        tokio::spawn(copy.report(Arc::clone(&host)));
+    }
+    notifier::start_with(host, &config, copy.map(|it| it as Arc<dyn ProjectCopy>))
 }
 
 #[async_trait]
@@ -80,6 +85,27 @@ impl ProjectCopy for AppliedNotifications {
 }
 
 impl AppliedNotifications {
+    /// The log has one status for each destination, which cannot show that only this replica lacks it.
+    async fn report(self: Arc<Self>, host: Arc<Host>) {
+        let workspace = self.workspace();
+        while !host.shutdown.is_cancelled() {
+            if let Ok(catalogue) = host.catalogue.catalogue_since(Instant::now()).await {
+                let mut missing = BTreeMap::new();
+                if let Some(applied) = catalogue.active_policy(workspace) {
+                    let all = self.destinations(applied).await.into_iter();
+                    missing.extend(all.filter_map(|(name, it)| Some((name, it.err()?))));
+                }
+                let status = ReplicaStatus {
+                    missing_destinations: Some(missing),
+                    ..replica::describe(host.service.as_str(), None)
+                };
+                replica::send(&host, workspace, Some(&status)).await;
+            }
+            replica::pause(&host).await;
+        }
+        replica::send(&host, workspace, None).await;
+    }
+
     async fn reload(&self, state: &mut State) {
         let file = self.location.file.clone();
         let stamp = Stamp::of(&file);

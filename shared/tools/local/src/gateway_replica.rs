@@ -205,6 +205,10 @@ impl Replica {
         let known = self.channels.as_ref().zip(self.follower.applied.as_ref());
         Some(ReplicaStatus {
             channels: known.and_then(|(channels, applied)| channels.statuses(&applied.channels)),
+            channel_secrets: self
+                .channels
+                .as_ref()
+                .and_then(AppliedChannels::secret_fingerprints),
             ..self.status.clone()?
         })
     }

@@ -78,6 +78,15 @@ impl Export {
         for connected in connections {
             export.add_connection(connected, root)?;
         }
+        let is_reply_tool = |key: &SkillKey| {
+            record
+                .tools
+                .get(key)
+                .is_some_and(|it| crate::tools::is_reply_entry(it.entry))
+        };
+        for name in record.channels.keys() {
+            export.notes.push(format!("the channel `{name}` is omitted: copy its entry from the project file that was applied"));
+        }
         let installed = workspace
             .skills
             .iter()
@@ -96,6 +105,7 @@ impl Export {
                 )
             };
             if !skills::entry_point::is_reserved(key.as_str())
+                && !is_reply_tool(key)
                 && !export.file.tools.keys().any(is_described)
                 && !export.notes.contains(&note)
             {

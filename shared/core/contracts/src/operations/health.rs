@@ -6,7 +6,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    ids::{ChannelName, SkillKey},
+    ids::{ChannelName, DestinationName, SkillKey},
     position::Positions,
 };
 
@@ -27,7 +27,7 @@ message! {
         /// The runners of this workspace's project that have reported within the last 25 seconds. Omitted if that is
         /// unknown.
         runners: Vec<RunnerStatus>,
-        /// The replicas of the gateway, intake and the projector that have reported within the last 25 seconds.
+        /// The replicas of the gateway, intake, the projector and the notifier that have reported within the last 25 seconds.
         replicas: Vec<ReplicaStatus>,
         position: Positions,
     }
@@ -67,11 +67,16 @@ message! {
     output ReplicaStatus {
         service: String,
         host: String,
-        /// A short fingerprint of each session key, starting with the one that encrypts.
+        /// A short fingerprint of each session key, starting with the one that encrypts. The notifier has none.
         session_keys: Vec<String>,
     }, optional {
         /// The applied channels. Set only for a gateway that has a copy of this workspace's project.
         channels: BTreeMap<ChannelName, ToolStatus>,
+        /// A fingerprint of the secrets of each running channel. It is keyed with the session key.
+        channel_secrets: BTreeMap<ChannelName, String>,
+        /// The applied destinations that this replica cannot use, with the reasons. Set only for a notifier that has a copy
+        /// of this workspace's project.
+        missing_destinations: BTreeMap<DestinationName, String>,
     }
 
     output ToolStatus {

@@ -2476,11 +2476,16 @@ class ToolStatus(TypedDict):
 class ReplicaStatus(TypedDict):
     """What one replica of a service reports about itself."""
 
+    # A fingerprint of the secrets of each running channel. It is keyed with the session key.
+    channelSecrets: NotRequired[dict[str, str]]
     # The applied channels. Set only for a gateway that has a copy of this workspace's project.
     channels: NotRequired[dict[str, ToolStatus]]
     host: str
+    # The applied destinations that this replica cannot use, with the reasons. Set only for a notifier that has a copy
+    # of this workspace's project.
+    missingDestinations: NotRequired[dict[str, str]]
     service: str
-    # A short fingerprint of each session key, starting with the one that encrypts.
+    # A short fingerprint of each session key, starting with the one that encrypts. The notifier has none.
     sessionKeys: list[str]
 
 
@@ -2521,7 +2526,7 @@ class HealthGetOutput(TypedDict):
     externalPlannerConnected: NotRequired[bool]
     # An opaque log position. Pass it back unchanged; do not parse or compare it.
     position: NotRequired[str]
-    # The replicas of the gateway, intake and the projector that have reported within the last 25 seconds.
+    # The replicas of the gateway, intake, the projector and the notifier that have reported within the last 25 seconds.
     replicas: NotRequired[list[ReplicaStatus]]
     # The runners of this workspace's project that have reported within the last 25 seconds. Omitted if that is unknown.
     runners: NotRequired[list[RunnerStatus]]

@@ -53,10 +53,11 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<ExitCode, Failure> {
     if let Some(api) = setup.api("admin").filter(|_api| is_reached) {
         let findings = ops::doctor::services::findings(&api).await;
         setup.is_api_failing = findings.is_err();
-        groups.push(Group::new(
-            "services",
-            findings.unwrap_or_else(|it| vec![it]),
-        ));
+        let mut findings = findings.unwrap_or_else(|it| vec![it]);
+        if !setup.is_api_failing {
+            findings.extend(ops::doctor::services::hosts(&api).await);
+        }
+        groups.push(Group::new("services", findings));
     }
     if is_reached {
         groups.extend([

@@ -216,9 +216,11 @@ impl Report {
             lines.push(screen.waiting(&screen.labeled("warning", &warning)));
         }
         lines.extend(self.render_tools(screen));
+        let mut channels = self.channels.clone();
+        channels.retain(|it| !self.is_explained_by_edit(it));
         for (topic, findings) in [
             ("service", self.services.as_slice()),
-            ("channel", self.channels.as_slice()),
+            ("channel", channels.as_slice()),
             ("notices", self.notifications.as_slice()),
             ("backup", self.backup.as_slice()),
         ] {
@@ -275,7 +277,7 @@ impl Report {
         for (name, tools) in &self.tools {
             let state = match (tools.is_unserved, tools.has_changed) {
                 (true, _) if is_explained(name) => ", not running",
-                (true, _) if self.project.is_some() => {
+                (true, _) if tools.is_in_project && self.project.is_some() => {
                     ", still starting; if this lasts, see `.control-plane/logs`"
                 }
                 (true, _) if is_starting(name) => ", still starting",
@@ -294,17 +296,18 @@ impl Report {
                 &format!("{name}: {}{state}", count(tools.count, "tool")),
             ));
         }
-        // Under `up`, the state of the project file already explains why a running tool differs from it.
-        let has_edit = self
-            .project
-            .as_ref()
-            .is_some_and(|it| matches!(it.state, State::Reading | State::Waiting | State::Failed));
-        let is_redundant = |it: &Finding| has_edit && it.state == finding::State::Warning;
         let findings = runners::evaluate(all)
             .into_iter()
-            .filter(|it| !is_redundant(it));
+            .filter(|it| !self.is_explained_by_edit(it));
         lines.extend(findings.map(|it| render_finding(screen, "runner", &it)));
         lines
+    }
+
+    /// Under `up`, the state of the project file already explains why something that is running differs from it.
+    fn is_explained_by_edit(&self, finding: &Finding) -> bool {
+        let state = self.project.as_ref().map(|it| it.state);
+        matches!(state, Some(State::Reading | State::Waiting | State::Failed))
+            && finding.state == finding::State::Warning
     }
 
     fn render_waiting(&self, screen: Screen) -> Vec<String> {

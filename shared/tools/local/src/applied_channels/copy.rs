@@ -103,6 +103,14 @@ impl ChannelsCopy {
         has_unlinked
     }
 
+    pub fn has(&self, name: &ChannelName, version: Digest) -> bool {
+        let own = self
+            .loaded
+            .as_ref()
+            .and_then(|it| it.file.channels.get(name));
+        own.is_some_and(|it| facts_digest(it) == version)
+    }
+
     pub fn has_channels(&self) -> bool {
         self.loaded
             .as_ref()

@@ -7,7 +7,7 @@ use std::{
 
 use client::secrets::{read_json, write_private_json};
 use contracts::{
-    ids::SkillKey,
+    ids::{SkillKey, SkillVersion},
     operations::health::{ToolState, ToolStatus},
     runner::{Applied, AppliedTool, RecordedTool},
 };
@@ -194,6 +194,28 @@ impl ProjectCopy {
                 .map(|it| it.artifact.digest.clone()),
         };
         Ok(Match { server, code })
+    }
+
+    /// Returns a version that calls are still planned for, because an interrupted `apply` has not installed the new one.
+    pub fn find_installed(
+        &self,
+        name: &SkillKey,
+        applied: &AppliedTool,
+    ) -> Option<(SkillVersion, Match)> {
+        let own = self.as_applied().tools.remove(name).map(|it| it.recorded);
+        if let Some(own) = own
+            .filter(|it| applied.installed.contains(&it.version) && self.is_responsible(name, it))
+        {
+            let found = self.find(name, &own).ok()?;
+            return Some((own.version, found));
+        }
+        applied.installed.iter().find_map(|version| {
+            let earlier = RecordedTool {
+                version: version.clone(),
+                ..applied.recorded.clone()
+            };
+            Some((version.clone(), self.recall(name, &earlier)?))
+        })
     }
 
     /// Returns the server that an earlier state of this copy had for the applied version.

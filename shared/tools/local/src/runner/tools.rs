@@ -3,9 +3,9 @@
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use contracts::{
-    ids::SkillKey,
+    ids::{SkillKey, SkillVersion},
     operations::health::{ToolState, ToolStatus},
-    runner::{Applied, AppliedTool, RecordedTool},
+    runner::{Applied, AppliedTool},
     truncate,
 };
 use project::tools::skills::Server;
@@ -94,6 +94,7 @@ impl Tools {
         let mut serving = previous.filter(is_usable);
         let mut obstacle = None;
         let mut source = None;
+        let mut version = recorded.version.clone();
         if applied.installed.contains(&recorded.version) {
             match copy.find(name, recorded) {
                 Ok(found) => source = Some(found),
@@ -108,12 +109,18 @@ impl Tools {
             let reason =
                 "the applied version is not installed: it is disabled, or `apply` has not finished";
             obstacle = Some(ToolStatus::because(ToolState::NotInstalled, reason));
+            if serving.is_none()
+                && let Some((installed, found)) = copy.find_installed(name, applied)
+            {
+                version = installed;
+                source = Some(found);
+            }
         }
         if let Some(source) =
             source.filter(|it| serving.as_ref().is_none_or(|now| now.source != *it))
         {
             match self.check_permission(name, &source).await {
-                Ok(()) => serving = Some(self.start(recorded, source, end_of_previous)),
+                Ok(()) => serving = Some(self.start(version, source, end_of_previous)),
                 Err(status) => obstacle = Some(status),
             }
         }
@@ -144,17 +151,11 @@ impl Tools {
 
     fn start(
         &mut self,
-        tool: &RecordedTool,
+        version: SkillVersion,
         source: Match,
         previous: Option<CancellationToken>,
     ) -> Serving {
-        Serving::start(
-            &self.shared,
-            tool.version.clone(),
-            source,
-            previous,
-            &mut self.tasks,
-        )
+        Serving::start(&self.shared, version, source, previous, &mut self.tasks)
     }
 
     pub fn statuses(&self) -> BTreeMap<SkillKey, ToolStatus> {
@@ -181,6 +182,8 @@ impl Tool {
 
     fn status(&self) -> ToolStatus {
         let mut status = match (&self.serving, &self.obstacle) {
+            // Without its secret, a server that is still running cannot make calls.
+            (Some(_), Some(obstacle)) if obstacle.state == ToolState::Failed => obstacle.clone(),
             (Some(serving), obstacle) => {
                 let mut status = serving.status();
                 if matches!(status.state, ToolState::Running | ToolState::Standby)

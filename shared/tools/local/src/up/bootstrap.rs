@@ -31,6 +31,13 @@ pub async fn policy(
         .map(|it| it.bundle.as_ref().clone());
     let mut wanted: Vec<&str> = trust.iter().map(String::as_str).collect();
     let mut bundle = if let Some(bundle) = &active {
+        // A restore does not bring the key back, and no tool could be added or changed without one.
+        if bundle.trust.is_development()
+            && trusts_development_key(bundle)
+            && !directory.development_key().exists()
+        {
+            wanted.push(PUBLISHER);
+        }
         bundle.clone()
     } else {
         wanted.push(PUBLISHER);
@@ -90,11 +97,13 @@ pub fn initial_bundle(keys: Option<&std::path::Path>) -> Result<Bundle, Failure>
 /// Returns true if the bundle changed.
 pub fn adopt_bundle(bundle: &mut Bundle, keys: &std::path::Path) -> Result<bool, Failure> {
     let key = keys.join(format!("{PUBLISHER}.pem"));
-    let is_for_development =
-        bundle.trust.publishers.iter().any(|it| {
-            it.id == PUBLISHER && !it.keys.is_empty() && it.provenances.contains(PUBLISHER)
-        });
-    Ok(is_for_development && key.exists() && add_trusted_key(bundle, PUBLISHER, &key)?)
+    Ok(trusts_development_key(bundle) && key.exists() && add_trusted_key(bundle, PUBLISHER, &key)?)
+}
+
+fn trusts_development_key(bundle: &Bundle) -> bool {
+    let mut publishers = bundle.trust.publishers.iter();
+    publishers
+        .any(|it| it.id == PUBLISHER && !it.keys.is_empty() && it.provenances.contains(PUBLISHER))
 }
 
 /// Adds a publisher's key to the keys that the bundle trusts. Returns true if the bundle changed.

@@ -9,14 +9,13 @@ use std::{
 };
 
 use anyhow::Context as _;
-use bridge::file::{BridgeFile, Remote, Setting};
+use bridge::file::{BridgeFile, BridgedSkill, Remote, Setting};
 use client::{
     api::{Api, ApiTransport},
     failure::Failure,
     secrets::{read_json, write_private, write_private_json},
 };
 use contracts::{
-    bundle::DEVELOPMENT,
     ids::SkillKey,
     operations::skill::SkillStatus,
     position::Positions,
@@ -51,6 +50,13 @@ const CONNECTIONS_MAX: usize = 50;
 const DOCUMENTS: &str = "connection-documents";
 
 type Servers = BTreeMap<SkillKey, Server>;
+
+#[derive(PartialEq, Eq)]
+enum Name {
+    Unused,
+    /// Exactly these tools are installed, but a restore has lost their connection.
+    Orphaned,
+}
 
 pub struct Connections<'a> {
     directory: &'a Directory,
@@ -167,8 +173,11 @@ impl<'a> Connections<'a> {
         found: Discovered,
         caller: &Caller,
     ) -> Result<Option<Positions>, Rejection> {
-        self.require_unused(&found).await?;
-        let key = self.directory.keys().join(format!("{DEVELOPMENT}.pem"));
+        if self.check_name(&found).await? == Name::Orphaned {
+            self.serve(found).await?;
+            return Ok(self.position.clone());
+        }
+        let key = self.directory.development_key();
         for (index, manifest) in found.manifests.iter().enumerate() {
             let signed = ops::keys::sign_manifest(manifest, &key, Validity::default())?;
             let input = json!({
@@ -189,7 +198,7 @@ impl<'a> Connections<'a> {
         Ok(self.position.clone())
     }
 
-    async fn require_unused(&self, found: &Discovered) -> Result<(), Rejection> {
+    async fn check_name(&self, found: &Discovered) -> Result<Name, Rejection> {
         let name = &found.name;
         if self.servers.len() >= CONNECTIONS_MAX {
             let message = format!("there are already {CONNECTIONS_MAX} connections: remove one");
@@ -197,15 +206,26 @@ impl<'a> Connections<'a> {
         }
         let workspace = self.workspace().await?;
         let is_own = |key: &SkillKey| found.bridge.skills.iter().any(|it| it.key == *key);
-        let mut skills = workspace.skills.iter();
-        if self.servers.contains_key(name)
-            || Record::of(&workspace.bundle).skills().any(is_own)
-            || skills.any(|it| it.status == SkillStatus::Installed && is_own(&it.skill_key))
-        {
-            let message = format!("a tool named `{name}` already exists: choose another name");
-            return Err(invalid("name", message).into());
+        let installed = workspace.skills.iter();
+        let installed: Vec<_> = installed
+            .filter(|it| it.status == SkillStatus::Installed && is_own(&it.skill_key))
+            .collect();
+        let is_managed =
+            self.servers.contains_key(name) || Record::of(&workspace.bundle).skills().any(is_own);
+        // A version is a digest of the address and the tools.
+        let is_installed = |skill: &BridgedSkill| {
+            installed
+                .iter()
+                .any(|it| it.skill_key == skill.key && it.version == skill.version)
+        };
+        match (is_managed, installed.is_empty()) {
+            (false, true) => Ok(Name::Unused),
+            (false, false) if found.bridge.skills.iter().all(is_installed) => Ok(Name::Orphaned),
+            (_, _) => {
+                let message = format!("a tool named `{name}` already exists: choose another name");
+                Err(invalid("name", message).into())
+            }
         }
-        Ok(())
     }
 
     async fn serve(&mut self, found: Discovered) -> Result<(), Failure> {

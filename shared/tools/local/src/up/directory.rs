@@ -214,6 +214,12 @@ impl Directory {
         self.root.join("keys")
     }
 
+    /// The key that signs the tools of the project and of the console.
+    pub(super) fn development_key(&self) -> PathBuf {
+        self.keys()
+            .join(format!("{}.pem", contracts::bundle::DEVELOPMENT))
+    }
+
     pub fn logs(&self) -> PathBuf {
         self.root.join("logs")
     }

@@ -81,6 +81,11 @@ pub async fn check(
                 )),
             },
         });
+    } else if let Some(api) = setup.api("admin")
+        && let Err(failure) = calls::policy(&api, None, None).await
+        && failure.has_code(contracts::problem::Code::PolicyNotFound)
+    {
+        access.policy = Some(Policy::Missing);
     }
     Ok(evaluate(&access))
 }

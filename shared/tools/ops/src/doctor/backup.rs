@@ -45,7 +45,8 @@ pub enum Backup {
 
 pub async fn check(setup: &Setup, broker: &Broker) -> Result<Vec<Finding>, Failure> {
     let Some(info) = broker.info() else {
-        return Ok(Vec::new());
+        let text = "the backup was not checked, because that needs access to the broker";
+        return Ok(vec![Finding::unknown(text)]);
     };
     let options = setup
         .broker

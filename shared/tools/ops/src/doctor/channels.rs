@@ -8,15 +8,14 @@ use client::{
     context::Context,
 };
 use contracts::{
-    canonical::Digest, ids::ChannelName, operations::health::GetOutput, problem::Problem,
-    registry::OperationName,
+    canonical::Digest, ids::ChannelName, operations::health::ReplicaStatus, problem::Problem,
+    wording::sanitize_text,
 };
 use futures::future::join_all;
 use reqwest::{Client, StatusCode};
 use serde::Deserialize as _;
-use serde_json::json;
 
-use super::{finding::Finding, runners, setup::Setup};
+use super::{finding::Finding, runners, services, setup::Setup};
 
 const TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -45,22 +44,38 @@ pub async fn findings(api: &Api, context: &Context) -> Vec<Finding> {
     if names.is_empty() {
         return Vec::new();
     }
-    let health = api
-        .call::<GetOutput>(OperationName::HealthGet, &json!({}))
-        .await;
-    let replicas = health.ok().and_then(|it| it.replicas).unwrap_or_default();
+    let replicas = services::replicas(api).await;
     let mut findings = Vec::new();
     for replica in &replicas {
         for (name, status) in replica.channels.iter().flatten() {
             findings.extend(runners::finding(&replica.host, name, status));
         }
     }
+    findings.extend(names.keys().filter_map(|it| compare_secrets(&replicas, it)));
     if !findings.is_empty() {
         return findings;
     }
     // The ingress may not lead to those gateways.
     let probes = names.keys().map(|name| probe(&http, api, name));
     join_all(probes).await.into_iter().flatten().collect()
+}
+
+fn compare_secrets(replicas: &[ReplicaStatus], name: &ChannelName) -> Option<Finding> {
+    let secrets = |it: &ReplicaStatus| it.channel_secrets.as_ref()?.get(name).cloned();
+    let mut running = replicas.iter().filter(|it| secrets(it).is_some());
+    let first = running.next()?;
+    // The fingerprints of different session keys cannot be compared.
+    let other = running.find(|it| {
+        it.session_keys.first() == first.session_keys.first() && secrets(it) != secrets(first)
+    })?;
+    let text = format!(
+        "the gateways on {} and {} have different secrets for `{name}`, so one may reject its messages",
+        first.host, other.host
+    );
+    Some(Finding::problem(
+        sanitize_text(&text),
+        "give all gateways the same variables and files",
+    ))
 }
 
 /// The finding is a warning, because `bridge project --channels` serves channels at an address of its own.

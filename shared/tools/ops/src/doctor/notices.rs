@@ -12,7 +12,7 @@ use contracts::{
     wording::sanitize_text,
 };
 
-use super::{finding::Finding, setup::Setup};
+use super::{finding::Finding, services, setup::Setup};
 
 /// The fix for a rule that refers to an unknown destination.
 pub const CONFIGURE: &str = "correct the name or the notifier's files, and run `notice test`";
@@ -37,7 +37,24 @@ pub async fn findings(api: &Api) -> Vec<Finding> {
     let destinations = listed
         .map(|it: ListOutput| it.destinations)
         .unwrap_or_default();
-    destinations.iter().map(evaluate).collect()
+    let replicas = services::replicas(api).await;
+    let mut findings = Vec::new();
+    for destination in &destinations {
+        let name = &destination.name;
+        let lacking = replicas
+            .iter()
+            .filter_map(|it| Some((&it.host, it.missing_destinations.as_ref()?.get(name)?)));
+        let describe = |(host, reason)| {
+            let text = format!("the notifier on {host} cannot send to `{name}`: {reason}");
+            Finding::problem(sanitize_text(&text), CONFIGURE)
+        };
+        let lacking: Vec<_> = lacking.map(describe).collect();
+        if lacking.is_empty() {
+            findings.push(evaluate(destination));
+        }
+        findings.extend(lacking);
+    }
+    findings
 }
 
 /// Returns true if the workspace has notification rules and the broker reports that no notifier is connected. The

@@ -1,6 +1,6 @@
 //! Reports the services of which no replica is connected to the broker, and replicas with different session keys. It needs only the API.
 
-use std::time::Duration;
+use std::{collections::BTreeMap, time::Duration};
 
 use client::api::Api;
 use contracts::{
@@ -47,6 +47,42 @@ pub async fn findings(api: &Api) -> Result<Vec<Finding>, Finding> {
     ))
 }
 
+/// Returns none if the caller may not ask.
+pub async fn replicas(api: &Api) -> Vec<ReplicaStatus> {
+    let health = api
+        .call::<GetOutput>(OperationName::HealthGet, &json!({}))
+        .await;
+    health.ok().and_then(|it| it.replicas).unwrap_or_default()
+}
+
+/// Lists the hosts of the processes that check in. Only the operator knows how many there should be.
+pub async fn hosts(api: &Api) -> Option<Finding> {
+    let health = api
+        .call::<GetOutput>(OperationName::HealthGet, &json!({}))
+        .await
+        .ok()?;
+    let mut hosts: BTreeMap<String, Vec<String>> = BTreeMap::new();
+    for replica in health.replicas? {
+        hosts.entry(replica.service).or_default().push(replica.host);
+    }
+    for runner in health.runners.unwrap_or_default() {
+        hosts
+            .entry("runner".to_owned())
+            .or_default()
+            .push(runner.host);
+    }
+    let parts: Vec<_> = hosts
+        .iter()
+        .map(|(service, it)| format!("{service} on {}", it.join(" and ")))
+        .collect();
+    (!parts.is_empty()).then(|| {
+        Finding::ok(sanitize_text(&format!(
+            "these have checked in: {}",
+            parts.join(", ")
+        )))
+    })
+}
+
 fn evaluate(health: &ServiceHealth) -> Option<Finding> {
     let name = sanitize_text(&health.service);
     if let Some(reasons) = health.reasons.as_ref().filter(|it| !it.is_empty()) {
@@ -68,6 +104,8 @@ fn evaluate(health: &ServiceHealth) -> Option<Finding> {
 
 /// Each replica must be able to decrypt what any other one encrypts. Names the replica that disagrees with the most.
 fn compare_keys(replicas: &[ReplicaStatus]) -> Option<Finding> {
+    let needs_key = |it: &&ReplicaStatus| it.service != Service::Notifier.as_str();
+    let replicas: Vec<_> = replicas.iter().filter(needs_key).collect();
     let disagreements = |one: &ReplicaStatus| {
         let others = replicas.iter();
         others

@@ -136,6 +136,25 @@ async fn a_connected_api_is_governed_survives_a_restart_and_can_be_removed() {
 }
 
 #[tokio::test]
+async fn a_connection_that_a_restore_has_lost_can_be_connected_again() {
+    let shop = shop();
+    let mut world = World::up_with(&["--allow-private-tools"]).await;
+    let mut request = connection(&shop, &json!({ "type": "string" }));
+    request["reviewed"] = post(&world, "/connection-previews", &request).await["digest"].clone();
+    post(&world, "/connections", &request).await;
+    world.stop().await;
+    for lost in ["connections", "keys"] {
+        fs::remove_dir_all(world.path(lost)).unwrap();
+    }
+    world.again_with(&["--allow-private-tools"]).await;
+    post(&world, "/connections", &request).await;
+    assert_eq!(call(&world, "list", "a").await["outcome"], "done");
+
+    request["name"] = json!("outlet");
+    post(&world, "/connections", &request).await;
+}
+
+#[tokio::test]
 async fn export_returns_a_connected_api_with_and_without_a_project() {
     let shop = shop();
     let mut world = World::up_with(&["--allow-private-tools"]).await;

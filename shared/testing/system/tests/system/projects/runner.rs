@@ -183,7 +183,7 @@ async fn a_secret_that_disappears_is_reported() {
     host.pull(&shop);
     reports(&world, "running", "").await;
     fs::remove_file(&secret).unwrap();
-    reports(&world, "running", "shop.key").await;
+    reports(&world, "failed", "shop.key").await;
 }
 
 #[tokio::test]

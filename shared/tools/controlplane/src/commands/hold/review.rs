@@ -27,7 +27,7 @@ pub struct Args {
     #[arg(long, conflicts_with_all = ["all", "skill", "publisher", "actor", "revoked"])]
     pub go_on: bool,
     /// Do not ask for confirmation
-    #[arg(long)]
+    #[arg(long, short)]
     yes: bool,
 }
 

@@ -92,12 +92,11 @@ async fn describe(
         Vec::new()
     };
     let mut workspace = Workspace::fetch(&session.api, Location::Remote, None).await?;
-    if let Some(status) = saved.map(|it| it.current(&data, Some(&workspace.bundle)))
-        && status.state == State::Applied
-    {
+    let status = saved.map(|it| it.current(&data, Some(&workspace.bundle)));
+    if let Some(status) = status.as_ref().filter(|it| it.state == State::Applied) {
         if connected.is_empty() {
             return Err(Failure::Usage(format!(
-                "`{}` already describes this workspace: use that file",
+                "`{}` is applied, and no tool is connected in the console: use that file",
                 status.file.display()
             )));
         }
@@ -114,5 +113,10 @@ async fn describe(
     if bridges.is_empty() {
         bridges = Settings::saved_bridges(&data);
     }
-    Export::of(&workspace, &notices.rules, &bridges, connected, root)
+    let mut export = Export::of(&workspace, &notices.rules, &bridges, connected, root)?;
+    if let Some(status) = status {
+        let file = status.file.display();
+        export.notes.push(format!("to include the entries of `{file}`, export again once `controlplane status` shows it as applied"));
+    }
+    Ok(export)
 }

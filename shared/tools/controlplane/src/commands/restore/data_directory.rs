@@ -118,7 +118,7 @@ impl Run {
             // The settings lead to the original's tools and recipients.
             _ if self.args.drill => {}
             Some(saved) => self.advice.extend(saved.restore(directory, &self.args.data)?),
-            None => self.advise("the backup has no settings: repeat any `--bridge`, `--drafter`, `--durability`, `--erase-at` and `--notices` options"),
+            None => self.advise("the backup has no settings: repeat any `--bridge`, `--drafter`, `--durability`, `--erase-at` and `--notices` options, and connect the console's tools again"),
         }
         self.advise_start();
         Ok(restored)

@@ -9,7 +9,6 @@ use client::{
     secrets::{read_json, write_private_json},
 };
 use contracts::{
-    bundle::DEVELOPMENT,
     ids::{PrincipalId, WorkspaceId},
     manifest::SkillManifest,
     registry::Role,
@@ -29,7 +28,7 @@ pub(super) struct LocalHost<'a> {
 
 impl Host for LocalHost<'_> {
     fn sign(&self, manifest: &SkillManifest) -> Result<SkillManifest, Failure> {
-        let key = self.directory.keys().join(format!("{DEVELOPMENT}.pem"));
+        let key = self.directory.development_key();
         ops::keys::sign_manifest(manifest, &key, Validity::default())
     }
 
