@@ -494,7 +494,7 @@ class ChannelCheck(Check):
 
         notifier = self.notifier()
         apply("C7")
-        expect("has another version" in problems(), "an outdated copy is not reported", problems())
+        expect(bool(re.search("the notifier on .* has another version", problems())), "it is not reported", problems())
         write("served.yaml", "C7")
         apply("C7")
         expect(problems() == "[]", "an updated copy is still reported", problems())

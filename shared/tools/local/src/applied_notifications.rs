@@ -30,6 +30,7 @@ use project::{
 use tokio::{sync::Mutex, task::spawn_blocking, time::Instant};
 
 struct AppliedNotifications {
+    host: Arc<Host>,
     location: ProjectLocation,
     state: Mutex<State>,
 }
@@ -57,10 +58,14 @@ struct Loaded {
 pub async fn start(host: Arc<Host>, config: Config) -> anyhow::Result<Work> {
     let copy = config.project.clone().map(|location| {
         let state = Mutex::default();
-        Arc::new(AppliedNotifications { location, state })
+        Arc::new(AppliedNotifications {
+            host: Arc::clone(&host),
+            location,
+            state,
+        })
     });
     if let Some(copy) = copy.clone() {
-        tokio::spawn(copy.report(Arc::clone(&host)));
+        tokio::spawn(copy.check_in());
     }
     notifier::start_with(host, &config, copy.map(|it| it as Arc<dyn ProjectCopy>))
 }
@@ -73,6 +78,7 @@ impl ProjectCopy for AppliedNotifications {
 
     async fn destinations(&self, applied: &ActivePolicy) -> ProjectDestinations {
         let mut state = self.state.lock().await;
+        let before = state.reasons();
         if state.policy != Some(applied.hash) {
             state.follow(applied);
         }
@@ -80,30 +86,35 @@ impl ProjectCopy for AppliedNotifications {
             self.reload(&mut state).await;
             state.find_missing(self.workspace());
         }
+        if state.reasons() != before {
+            self.report(&state).await;
+        }
         state.found.clone()
     }
 }
 
 impl AppliedNotifications {
     /// The log has one status for each destination, which cannot show that only this replica lacks it.
-    async fn report(self: Arc<Self>, host: Arc<Host>) {
-        let workspace = self.workspace();
+    async fn report(&self, state: &State) {
+        let status = ReplicaStatus {
+            missing_destinations: Some(state.reasons()),
+            ..replica::describe(self.host.service.as_str(), None)
+        };
+        replica::send(&self.host, self.workspace(), Some(&status)).await;
+    }
+
+    async fn check_in(self: Arc<Self>) {
+        let host = &self.host;
         while !host.shutdown.is_cancelled() {
             if let Ok(catalogue) = host.catalogue.catalogue_since(Instant::now()).await {
-                let mut missing = BTreeMap::new();
-                if let Some(applied) = catalogue.active_policy(workspace) {
-                    let all = self.destinations(applied).await.into_iter();
-                    missing.extend(all.filter_map(|(name, it)| Some((name, it.err()?))));
+                if let Some(applied) = catalogue.active_policy(self.workspace()) {
+                    self.destinations(applied).await;
                 }
-                let status = ReplicaStatus {
-                    missing_destinations: Some(missing),
-                    ..replica::describe(host.service.as_str(), None)
-                };
-                replica::send(&host, workspace, Some(&status)).await;
+                self.report(&*self.state.lock().await).await;
             }
-            replica::pause(&host).await;
+            replica::pause(host).await;
         }
-        replica::send(&host, workspace, None).await;
+        replica::send(host, self.workspace(), None).await;
     }
 
     async fn reload(&self, state: &mut State) {
@@ -123,6 +134,14 @@ impl AppliedNotifications {
 }
 
 impl State {
+    /// Returns why each unusable destination is so.
+    fn reasons(&self) -> BTreeMap<DestinationName, String> {
+        let found = self.found.iter();
+        found
+            .filter_map(|(name, it)| Some((name.clone(), it.as_ref().err()?.clone())))
+            .collect()
+    }
+
     fn follow(&mut self, active: &ActivePolicy) {
         let applied = notifications::applied(&active.bundle);
         let is_unchanged = |name: &DestinationName| self.applied.get(name) == applied.get(name);

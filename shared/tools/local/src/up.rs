@@ -331,7 +331,7 @@ async fn start_services(
         Box::pin(front.start(directory, &context, passwords.as_ref(), children)).await?;
     let bridges = bridges::start(&settings.bridges, directory, &context, children).await?;
     let catalogue = read_catalogue(&context, streams, passwords.as_ref()).await?;
-    bootstrap::policy(directory, &context, &catalogue, &args.trust, screen).await?;
+    bootstrap::run(directory, &context, &catalogue, &args.trust, screen).await?;
     note_restore_holds(screen, &catalogue);
     let approver = context.identities.get(Role::Approver.as_str());
     Ok(LocalControlPlane {

@@ -1,13 +1,17 @@
 //! The initial policy. A control plane without a policy denies everything, so `up` activates the built-in default
 //! bundle with a development trust root, and reports that it did.
 
+use std::fs;
+
+use anyhow::Context as _;
 use client::{
     api::{Api, ApiTransport},
     calls,
     context::Context,
     failure::Failure,
+    retry::Backoff,
 };
-use contracts::bundle::Bundle;
+use contracts::{bundle::Bundle, problem::Code};
 use domain::{catalogue::Catalogue, policy::NO_POLICY};
 use ops::keys::{generate_key, trusted_publisher};
 use terminal::screen::Screen;
@@ -17,9 +21,32 @@ use super::directory::Directory;
 /// The publisher that a new control plane trusts.
 pub const PUBLISHER: &str = "development";
 
+const CONFLICT_RETRIES: usize = 6;
+
+pub async fn run(
+    directory: &Directory,
+    context: &Context,
+    catalogue: &Catalogue,
+    trust: &[String],
+    screen: Screen,
+) -> Result<(), Failure> {
+    policy(directory, context, catalogue, trust, screen).await?;
+    // The installed tools work without it.
+    if let Err(failure) = Box::pin(replace_lost_key(directory, context, screen)).await {
+        screen.note(
+            "warning",
+            &format!(
+                "tools cannot be added or changed until the next start: {}",
+                failure.chain()
+            ),
+        );
+    }
+    Ok(())
+}
+
 /// Activates the default bundle if none is active. An active bundle is kept, but any publishers in `trust` that it
 /// lacks are added to its trusted keys.
-pub async fn policy(
+async fn policy(
     directory: &Directory,
     context: &Context,
     catalogue: &Catalogue,
@@ -31,13 +58,6 @@ pub async fn policy(
         .map(|it| it.bundle.as_ref().clone());
     let mut wanted: Vec<&str> = trust.iter().map(String::as_str).collect();
     let mut bundle = if let Some(bundle) = &active {
-        // A restore does not bring the key back, and no tool could be added or changed without one.
-        if bundle.trust.is_development()
-            && trusts_development_key(bundle)
-            && !directory.development_key().exists()
-        {
-            wanted.push(PUBLISHER);
-        }
         bundle.clone()
     } else {
         wanted.push(PUBLISHER);
@@ -79,6 +99,51 @@ pub async fn policy(
         None => format!("no bundle was active; activated the default bundle {hash}"),
     };
     screen.note("policy", &text);
+    Ok(())
+}
+
+/// Creates and trusts a development key if there is none. A restore does not bring it back, and no tool could be added or
+/// changed without one.
+async fn replace_lost_key(
+    directory: &Directory,
+    context: &Context,
+    screen: Screen,
+) -> Result<(), Failure> {
+    let key = directory.development_key();
+    if key.exists() {
+        return Ok(());
+    }
+    let admin = Api::new(context, "admin", ApiTransport::Http)?;
+    // It gets its name only once it is trusted, so that the next start completes an interrupted attempt.
+    let new = key.with_extension("new");
+    let mut backoff = Backoff::default();
+    let mut retries = 0..CONFLICT_RETRIES;
+    loop {
+        let active = calls::policy(&admin, None, None).await?;
+        let mut bundle = active.bundle;
+        if !bundle.trust.is_development() || !trusts_development_key(&bundle) {
+            return Ok(());
+        }
+        if !new.exists() {
+            generate_key(&new)?;
+        }
+        if !add_trusted_key(&mut bundle, PUBLISHER, &new)? {
+            break;
+        }
+        let message = Some("Trust a new development key");
+        match calls::activate_policy(&admin, bundle, Some(active.summary.hash), message).await {
+            // A restore leaves the later prohibitions as a policy for the verifier.
+            Err(failure) if failure.has_code(Code::VersionConflict) && retries.next().is_some() => {
+                backoff.wait().await
+            }
+            activated => break activated.map(drop)?,
+        }
+    }
+    fs::rename(&new, &key).with_context(|| format!("cannot write `{}`", key.display()))?;
+    screen.note(
+        "trust",
+        &format!("new tools are signed with the new key {}", key.display()),
+    );
     Ok(())
 }
 

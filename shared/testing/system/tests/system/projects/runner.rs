@@ -169,6 +169,23 @@ async fn a_session_stays_with_its_runner_until_another_takes_over() {
 }
 
 #[tokio::test]
+async fn the_installed_version_starts_after_an_interrupted_apply() {
+    let shop = Shop::new("");
+    let world = World::up().await;
+    apply(&world, &shop);
+    // The policy records a version that was never installed.
+    let mut bundle = world.ask(&["ask", "policy.get", "{}"])["bundle"].clone();
+    bundle["project"]["tools"]["shop"]["version"] = json!("9.0.0");
+    let input = json!({ "bundle": bundle }).to_string();
+    world.ask(&["--as", "admin", "ask", "policy.activate", &input]);
+
+    let host = Host::start(&world);
+    host.pull(&shop);
+    reports(&world, "running", "`apply` has not finished").await;
+    assert_eq!(call(&world, "list", "a").await["outcome"], "done");
+}
+
+#[tokio::test]
 async fn a_secret_that_disappears_is_reported() {
     let shop = Shop::new("");
     let entry = shop
