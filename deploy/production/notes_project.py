@@ -19,13 +19,18 @@ VERIFIER = "v" * 43
 # Long enough for the brokers to notice a lost host and elect new leaders.
 WITHIN_S = 90
 
-# It has every section that needs a process or a principal.
-PROJECT = {
-    "tools": {
-        "notes": {"command": ["python3", "./notes_server.py"], "personal": {"env": "KEY"}},
-        "greetings": {"functions": "./greetings"},
-    },
+PROJECT: Json = {
+    "tools": {"notes": {"command": ["python3", "./notes_server.py"], "personal": {"env": "KEY"}}},
     "people": {"bob": "agent"},
+    "channels": {
+        "chat": {"kind": "telegram", "secret": "${CHAT_SECRET}", "token": "${CHAT_SECRET}", "users": {"1": "bob"},
+                 "apiUrl": "https://id.example.com",
+                 "commands": [{"match": "say {it}", "call": "core.echo/echo", "reply": False}]},
+    },
+}  # fmt: skip
+# It has every section that needs a process or a principal. Its functions come from `skill new`.
+FULL_PROJECT = PROJECT | {
+    "tools": PROJECT["tools"] | {"greetings": {"functions": "./greetings"}},
     "teams": {"desk": ["carol"]},
     "agents": ["helper"],
     "timeZone": "Europe/Berlin",
@@ -34,15 +39,10 @@ PROJECT = {
     "examples": [{"call": "greetings/greet", "with": {"name": "stranger"}, "expect": "ask"}],
     "schedules": {"minute": {"cron": "* * * * *", "call": "greetings/greet", "with": {"name": "clock"}}},
     "notifications": {"desk": {"kind": "slack", "urlFile": "desk.url", "private": True}},
-    "channels": {
-        "chat": {"kind": "telegram", "secret": "${CHAT_SECRET}", "token": "${CHAT_SECRET}", "users": {"1": "bob"},
-                 "apiUrl": "https://id.example.com",
-                 "commands": [{"match": "say {it}", "call": "core.echo/echo", "reply": False}]},
-    },
-}  # fmt: skip
+}
 # The files on the operator's machine.
 FILES = {
-    "project/controlplane.yaml": json.dumps(PROJECT, indent=1),
+    "project/controlplane.yaml": json.dumps(FULL_PROJECT, indent=1),
     "project/notes_server.py": Path(__file__).with_name("notes_server.py").read_text(),
     "project/desk.url": "https://id.example.com/notices\n",
     "cluster/etc/gateway.env": f"CHAT_SECRET={CHAT_SECRET}\n",

@@ -134,7 +134,7 @@ async fn replace_lost_key(
         match calls::activate_policy(&admin, bundle, Some(active.summary.hash), message).await {
             // A restore leaves the later prohibitions as a policy for the verifier.
             Err(failure) if failure.has_code(Code::VersionConflict) && retries.next().is_some() => {
-                backoff.wait().await
+                backoff.wait().await;
             }
             activated => break activated.map(drop)?,
         }
