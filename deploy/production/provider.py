@@ -55,7 +55,7 @@ class Documents(http.server.SimpleHTTPRequestHandler):
         return "application/json"
 
     def do_POST(self) -> None:
-        """Also stands in for a chat, and keeps what is posted to it."""
+        """Also acts as a chat provider, and keeps what is posted to it."""
         body = self.rfile.read(int(self.headers["Content-Length"]))
         with (Path(self.directory) / POSTS).open("ab") as posts:
             posts.write(body + b"\n")
