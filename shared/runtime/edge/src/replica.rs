@@ -13,7 +13,9 @@ use host::process::Host;
 use tokio::time::sleep;
 
 pub fn host_name() -> String {
-    let name = fs::read_to_string("/proc/sys/kernel/hostname");
+    // The systemd units of the services hide `/proc/sys`.
+    let name = fs::read_to_string("/proc/sys/kernel/hostname")
+        .or_else(|_| fs::read_to_string("/etc/hostname"));
     name.map_or_else(|_| "localhost".to_owned(), |it| it.trim().to_owned())
 }
 
