@@ -129,6 +129,15 @@ def until(holds: Callable[[], bool], what: str) -> None:
         time.sleep(0.5)
 
 
+def own_cgroups() -> list[Path]:
+    """Returns this process's group in each hierarchy in which systemd tracks its units."""
+    root = Path("/sys/fs/cgroup")
+    mounts = {"": root / "unified" if (root / "unified").exists() else root, "name=systemd": root / "systemd"}
+    entries = (line.split(":", 2) for line in Path("/proc/self/cgroup").read_text().splitlines())
+    groups = (mounts[kind] / path.lstrip("/") for _, kind, path in entries if kind in mounts)
+    return [it for it in groups if it.exists()]
+
+
 class Host:
     """A container with its own files, processes and address."""
 
@@ -144,6 +153,8 @@ class Host:
         self.log = root / f"{name}.log"
         self.place = place
         self.process: subprocess.Popen[bytes] | None = None
+        # In a shared group, one host's systemd would stop the units of the same name on another.
+        self.cgroups = [it / f"{root.name}-{name}" for it in own_cgroups()]
 
     def write(self, name: str, text: str | bytes, mode: int = 0o644) -> None:
         file = self.root / name
@@ -151,13 +162,19 @@ class Host:
         file.write_bytes(text if isinstance(text, bytes) else text.encode())
         file.chmod(mode)
 
+    def enter_cgroups(self) -> None:
+        fleet.die_with_parent()
+        for group in self.cgroups:
+            group.mkdir()
+            (group / "cgroup.procs").write_text(str(os.getpid()))
+
     def boot(self) -> None:
         with self.log.open("wb") as log:
             self.process = subprocess.Popen(
                 ["systemd-nspawn", "--quiet", "--boot", "--register=no", "--keep-unit", "--console=pipe",
                  "--resolv-conf=off", f"--hostname={self.name}", f"--directory={self.root}",
                  f"--network-namespace-path={networks.SPACES / self.place.space}"],
-                stdin=subprocess.DEVNULL, stdout=log, stderr=log, preexec_fn=fleet.die_with_parent,
+                stdin=subprocess.DEVNULL, stdout=log, stderr=log, preexec_fn=self.enter_cgroups,
             )  # fmt: skip
 
     def booted(self) -> None:
@@ -212,6 +229,11 @@ class Host:
             self.process.kill()
             self.process.wait()
         subprocess.run(["umount", "--lazy", self.root], check=False)
+        for group in self.cgroups:
+            for directory, _, _ in os.walk(group, topdown=False):
+                # An empty group that remains is harmless.
+                with contextlib.suppress(OSError):
+                    os.rmdir(directory)
 
 
 class Production:
@@ -353,8 +375,8 @@ class Production:
         self.operate("controlplane evidence checkpoint --keep log.checkpoint")
         report = self.operate("controlplane doctor")
         total = sum(it["text"] == "Hello" for it in self.executions())
-        if "does not report whether a worker" in report:
-            raise Failed(f"`doctor` cannot tell whether the tools are running:\n{report}")
+        if "does not report whether a worker" in report or "gateway on n1 and n2" not in report:
+            raise Failed(f"`doctor` cannot tell what is running where:\n{report}")
         if total != executions or "behind the log" not in report:
             raise Failed(f"expected a backup and {executions} executions, and found {total}:\n{report}")
         return report
