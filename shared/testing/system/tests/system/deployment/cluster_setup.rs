@@ -48,7 +48,7 @@ fn invalid_clusters_are_rejected_before_anything_is_written() {
         ("n1 --storage /home/backup", "cannot access"),
         ("n1 --no-storage --url http://example.com", "invalid URL"),
         ("n1 --no-storage --project .", "absolute path"),
-        ("n1 --no-storage --project /root/shop", "cannot access"),
+        ("n1 --no-storage --project /home/shop", "cannot access"),
     ] {
         type_at(folder.path(), &format!("cluster init {options}"))
             .exits(2)
