@@ -11,8 +11,8 @@ spec:
   hostnames:
     - control-plane.example.com
   rules:
-    # The console and the queries, in rules of at most 64 matches. Then MCP clients, their sign-in, and channels, if
-    # `controlplane service gateway` is running.
+    # The console and the queries, in rules of at most 64 matches. Then MCP clients, sign-ins, channels and connections,
+    # if `controlplane service gateway` is running.
     # Generated.
     - matches:
         - path: { type: Exact, value: / }
@@ -113,6 +113,9 @@ spec:
         - path: { type: PathPrefix, value: /mcp }
         - path: { type: PathPrefix, value: /oauth }
         - path: { type: PathPrefix, value: /channels }
+        - path: { type: PathPrefix, value: /connections }
+        - path: { type: PathPrefix, value: /connection-previews }
+        - path: { type: PathPrefix, value: /sign-in-links }
         - path: { type: PathPrefix, value: /.well-known/oauth-protected-resource }
         - path: { type: PathPrefix, value: /.well-known/oauth-authorization-server }
       timeouts: { request: 60s }

@@ -396,8 +396,10 @@ class Production:
         token = json.loads(self.operate("controlplane --json user add ann --role submitter"))["token"]
         tokens = first.sign_in(token, second)
         first.connect_account(token)
+        link = json.loads(self.operate("controlplane --json open"))["url"]
+        second.connect_directory(link, self.provider.issuer, first)
         for ingress in (first, second) * 4:
-            ingress.read_notes(tokens)
+            ingress.use_tools(tokens)
         second.send_event("before")
         waiting = first.greet("stranger", token)
         until(lambda: self.has_posted(waiting), "the notification")
@@ -407,9 +409,9 @@ class Production:
 
         self.hosts["n1"].close()
         began = time.monotonic()
-        second.read_notes(second.refresh(tokens))
+        second.use_tools(second.refresh(tokens))
         second.send_event("after")
-        print(f"{time.monotonic() - began:5.1f} s  a sign-in, a personal account and a channel outlast n1", flush=True)
+        print(f"{time.monotonic() - began:5.1f} s  a sign-in, an account, a connection and a channel outlast n1", flush=True)
         # The public name still resolves to the lost host, as it would until a load balancer has noticed.
         self.operate(f"sed '/ n1 /d' /etc/hosts > hosts; cat hosts > /etc/hosts; echo {approver} > carol.token")
         self.operate(f"controlplane login carol --url https://{PUBLIC} --token-file carol.token")

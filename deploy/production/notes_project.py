@@ -40,12 +40,21 @@ FULL_PROJECT = PROJECT | {
     "schedules": {"minute": {"cron": "* * * * *", "call": "greetings/greet", "with": {"name": "clock"}}},
     "notifications": {"desk": {"kind": "slack", "urlFile": "desk.url", "private": True}},
 }
+GATEWAY_VARIABLES = {"CHAT_SECRET": CHAT_SECRET, "CONTROL_PLANE_ALLOW_PRIVATE_TOOLS": "true"}
+# The API that an administrator connects in the console.
+DIRECTORY = {
+    "openapi": "3.0.3",
+    "info": {"title": "Directory", "version": "1"},
+    "paths": {"/.well-known/openid-configuration": {"get": {
+        "operationId": "read", "responses": {"200": {"description": "Done", "content": {"application/json": {}}}},
+    }}},
+}  # fmt: skip
 # The files on the operator's machine.
 FILES = {
     "project/controlplane.yaml": json.dumps(FULL_PROJECT, indent=1),
     "project/notes_server.py": Path(__file__).with_name("notes_server.py").read_text(),
     "project/desk.url": "https://id.example.com/notices\n",
-    "cluster/etc/gateway.env": f"CHAT_SECRET={CHAT_SECRET}\n",
+    "cluster/etc/gateway.env": "".join(f"{name}={value}\n" for name, value in GATEWAY_VARIABLES.items()),
 }
 
 
@@ -62,6 +71,7 @@ class Ingress:
 
     def __init__(self, name: str, address: str, trust: ssl.SSLContext) -> None:
         self.name, self.address, self.trust = name, address, trust
+        self.last_cookies: list[str] = []
 
     def attempt(self, path: str, body: str, headers: dict[str, str]) -> tuple[int, str]:
         connection = http.client.HTTPConnection(self.name)
@@ -69,6 +79,7 @@ class Ingress:
         with self.trust.wrap_socket(plain, server_hostname=self.name) as connection.sock:
             connection.request("POST", path, body, headers)
             response = connection.getresponse()
+            self.last_cookies = [it.partition(";")[0] for it in response.headers.get_all("Set-Cookie", [])]
             return response.status, response.read().decode()
 
     def post(self, path: str, body: Json | str, token: str = "", **headers: str) -> str:
@@ -104,15 +115,27 @@ class Ingress:
     def connect_account(self, token: str) -> None:
         self.post("/v1/connection.add", {"skill": "notes", "key": "the-key-of-ann"}, token)
 
-    def read_notes(self, tokens: Json) -> None:
-        call = {"jsonrpc": "2.0", "id": 1, "method": "tools/call", "params": {"name": "notes__read", "arguments": {}}}
-        deadline = time.monotonic() + WITHIN_S
-        # A call is pending until another runner has taken over from a killed one.
-        while "NOT EXECUTED YET" in (result := self.post("/mcp", call, tokens["access_token"])):
-            if time.monotonic() > deadline:
-                break
-        if "notes of ann" not in result:
-            raise Failed(f"the call did not use the personal account: {result}")
+    def connect_directory(self, link: str, url: str, other: "Ingress") -> None:
+        """Follows an administrator's sign-in link here, and connects an API at the other ingress, as a browser does."""
+        console = {"Sec-Fetch-Site": "same-origin", "X-Control-Plane-Console": "1"}
+        redeemed = self.post("/sign-in-links/redeem", {"code": link.partition("#code=")[2]}, **console)
+        self.post("/session", json.loads(redeemed), **console)
+        console["Cookie"] = "; ".join(self.last_cookies)
+        request = {"name": "directory", "url": url, "document": json.dumps(DIRECTORY), "headerValue": "a-long-token"}
+        preview = json.loads(self.post("/connection-previews", request, **console))
+        other.post("/connections", request | {"reviewed": preview["digest"]}, **console)
+
+    def use_tools(self, tokens: Json) -> None:
+        """Calls the project's tool, which needs the personal account, and the tool from the console."""
+        for name, expected in (("notes__read", "notes of ann"), ("directory__read", "issuer")):
+            call = {"jsonrpc": "2.0", "id": 1, "method": "tools/call", "params": {"name": name, "arguments": {}}}
+            deadline = time.monotonic() + WITHIN_S
+            # A call is pending until another runner has taken over from a killed one.
+            while "NOT EXECUTED YET" in (result := self.post("/mcp", call, tokens["access_token"])):
+                if time.monotonic() > deadline:
+                    break
+            if expected not in result:
+                raise Failed(f"`{name}` did not return `{expected}`: {result}")
 
     def greet(self, name: str, token: str) -> str:
         """Submits a call of the function, and returns the ID of its execution."""

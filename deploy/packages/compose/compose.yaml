@@ -137,13 +137,14 @@ services:
   gateway:
     <<: *service
     command: [service, gateway]
-    secrets: [gateway.password, sessions.key]
+    secrets: [gateway.password, sessions.key, credentials.key]
     volumes: ["./project:/project:ro"]
     env_file: [secrets/gateway.env]
     environment:
       <<: *project
       CONTROL_PLANE_NATS_PASSWORD_FILE: /run/secrets/gateway.password
       CONTROL_PLANE_SESSION_KEY_FILE: /run/secrets/sessions.key
+      CONTROL_PLANE_CREDENTIALS_KEY_FILE: /run/secrets/credentials.key
       CONTROL_PLANE_PLAINTEXT: allow
       CONTROL_PLANE_CONSOLE_URL: ${URL}
       CONTROL_PLANE_API_URL: http://ingress:8080

@@ -22,7 +22,8 @@ project:
   workspace: demo
   # A secret whose entries become the runners' environment variables, for the tools' secrets.
   secret: ""
-  # A secret with `credentials.key`, which encrypts personal accounts. By default, the chart generates one.
+  # A secret with `credentials.key`, which encrypts personal accounts and the console's connections. By default, the
+  # chart generates one.
   credentialsSecret: ""
 
 image:

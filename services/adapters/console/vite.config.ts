@@ -17,7 +17,7 @@ export default defineConfig({
   server: {
     // `CONSOLE_SERVER` is the URL of a running control plane, which sees its own address as the origin.
     proxy: Object.fromEntries(
-      ['/v1', '/session', '/connection'].map((path) => [
+      ['/v1', '/session', '/connection', '/sign-in-links'].map((path) => [
         path,
         {
           target: process.env.CONSOLE_SERVER ?? 'http://127.0.0.1:8080',

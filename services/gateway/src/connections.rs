@@ -1,107 +1,88 @@
-//! The remote MCP servers and HTTP APIs that an administrator connects in the console. The endpoint authorizes and
-//! validates each request, and passes it to `up`, which has the signing key.
+//! The remote MCP servers and HTTP APIs that an administrator connects in the console. The gateway lists their tools, signs
+//! and installs them with the administrator's own credentials, and stores the connection for the runners.
 //!
-//! Nothing in a request can specify a command, a variable or a file on this machine.
+//! Nothing in a request can specify a command, a variable or a file on any machine.
 //!
-//! * `routes`: the HTTP endpoints; [`caller`]: calls the API with the request's own credentials
-//! * [`discovery`]: validates a request, and lists the server's tools
+//! * `routes`: the HTTP endpoints; `caller`: calls the API with the request's own credentials
+//! * `discovery`: validates a request, and lists the server's tools
+//! * `changes`: adds and removes a connection; `publisher`: signs its tools
 
-pub mod caller;
-pub mod discovery;
+mod caller;
+mod changes;
+mod discovery;
+mod publisher;
 mod routes;
 
 use std::{
+    collections::BTreeSet,
     path::PathBuf,
-    sync::{Arc, OnceLock},
+    sync::{Arc, Mutex, PoisonError},
 };
 
+use bridge::connected::Connections;
+use client::api::TokenClient;
 use contracts::{
     ids::{SkillKey, WorkspaceId},
-    position::Positions,
-    problem::{Code, Problem},
+    runner::Applied,
 };
-use serde::Serialize;
-use tokio::sync::{mpsc, oneshot};
+use shared_state::StoreError;
 
-use self::{
-    caller::{Caller, Rejection},
-    discovery::Discovered,
-};
-use crate::upstreams::Upstreams;
+use self::publisher::Publisher;
+pub use self::routes::routes;
+use crate::session_key::SessionKey;
 
-/// The number of requests that may wait. They are handled one at a time.
-const QUEUE_LENGTH: usize = 16;
+pub struct Settings {
+    pub store: Connections,
+    /// The workspace of the runners.
+    pub workspace: WorkspaceId,
+    /// A publisher's key, which signs the tools instead of the gateway's own if the policy trusts it.
+    pub publisher_key: Option<PathBuf>,
+    pub allows_private: bool,
+}
 
-/// It reports that there is no such endpoint until a host has [attached](Self::attach).
-#[derive(Clone)]
 pub struct Endpoint {
-    upstreams: Upstreams,
+    store: Connections,
     workspace: WorkspaceId,
-    /// The directory of the credentials.
-    secrets: PathBuf,
+    publisher: Publisher,
     allows_private: bool,
-    requests: Arc<OnceLock<mpsc::Sender<Request>>>,
-}
-
-type Reply = oneshot::Sender<Result<Option<Positions>, Rejection>>;
-
-/// What `up` must do.
-pub enum Request {
-    List(oneshot::Sender<Vec<Summary>>),
-    Add(Box<Discovered>, Caller, Reply),
-    Remove(SkillKey, Caller, Reply),
-    /// The project file has taken over these names.
-    Release(Vec<SkillKey>, oneshot::Sender<()>),
-}
-
-/// A connection, without its credential and without the path of its address, which may contain one.
-#[derive(Serialize)]
-pub struct Summary {
-    pub name: SkillKey,
-    pub origin: String,
-    pub skills: Vec<SkillKey>,
+    api: TokenClient,
+    /// The skills that the project file manages.
+    managed: Mutex<BTreeSet<SkillKey>>,
 }
 
 impl Endpoint {
-    pub fn new(
-        upstreams: &Upstreams,
-        workspace: &WorkspaceId,
-        secrets: PathBuf,
-        allows_private: bool,
-    ) -> Self {
-        Self {
-            upstreams: upstreams.clone(),
-            workspace: workspace.clone(),
-            secrets,
-            allows_private,
-            requests: Arc::default(),
+    pub fn new(settings: Settings, api: TokenClient, key: &SessionKey) -> Arc<Self> {
+        Arc::new(Self {
+            store: settings.store,
+            workspace: settings.workspace,
+            publisher: Publisher::new(settings.publisher_key, key),
+            allows_private: settings.allows_private,
+            api,
+            managed: Mutex::default(),
+        })
+    }
+
+    /// Deletes the connections whose names the project file has taken over.
+    pub async fn follow(&self, applied: &Applied) -> Result<(), StoreError> {
+        let tools = applied.tools.values();
+        let skills = tools.flat_map(|it| it.recorded.skills.clone()).collect();
+        *self.managed.lock().unwrap_or_else(PoisonError::into_inner) = skills;
+        let mut tools = applied.tools.clone();
+        // Until then, calls are still planned for the connection.
+        tools.retain(|_, it| it.installed.contains(&it.recorded.version));
+        if tools.is_empty() {
+            return Ok(());
         }
+        for name in self.store.names().await? {
+            if tools.contains_key(&name) {
+                self.store.delete(&name, None).await?;
+            }
+        }
+        Ok(())
     }
 
-    /// Returns the requests, which the caller must handle from now on.
-    pub fn attach(&self) -> mpsc::Receiver<Request> {
-        let (sender, requests) = mpsc::channel(QUEUE_LENGTH);
-        let is_first = self.requests.set(sender).is_ok();
-        assert!(is_first, "a control plane has one set of connections");
-        requests
-    }
-
-    /// Stops and forgets the connections with these names.
-    pub async fn release(&self, names: Vec<SkillKey>) {
-        // If nothing handles requests, no connection is served.
-        let _ = self.request(|reply| Request::Release(names, reply)).await;
-    }
-
-    async fn request<T>(
-        &self,
-        request: impl FnOnce(oneshot::Sender<T>) -> Request,
-    ) -> Result<T, Problem> {
-        let stopping = || Problem::of(Code::ServiceUnavailable);
-        let requests = self.requests.get();
-        let requests = requests.ok_or_else(|| Problem::of(Code::NotFound))?;
-        let (reply, response) = oneshot::channel();
-        let sent = requests.send(request(reply)).await;
-        sent.map_err(|_| stopping())?;
-        response.await.map_err(|_| stopping())
+    fn is_managed(&self, skill: &SkillKey) -> bool {
+        let managed = self.managed.lock().unwrap_or_else(PoisonError::into_inner);
+        managed.contains(skill)
     }
 }

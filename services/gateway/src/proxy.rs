@@ -1,9 +1,6 @@
 //! A reverse proxy that provides a single address for commands and queries. It forwards each request unchanged to
 //! the service that handles it, and streams the response back, including live feeds. It makes no decisions and does
 //! not authenticate callers. It forwards only paths that belong to the API or the browser console.
-//!
-//! The gateway also stores the one-time codes of sign-in links. It exchanges a code for a local user's token, which
-//! the projector then validates like any other token.
 
 use std::{net::SocketAddr, sync::Arc, time::Duration};
 
@@ -14,31 +11,24 @@ use axum::{
     http::{
         HeaderMap, HeaderName, HeaderValue, Method, StatusCode, Uri,
         header::{
-            AUTHORIZATION, CONNECTION, CONTENT_LENGTH, PROXY_AUTHENTICATE, PROXY_AUTHORIZATION, TE,
-            TRAILER, TRANSFER_ENCODING, UPGRADE,
+            CONNECTION, CONTENT_LENGTH, PROXY_AUTHENTICATE, PROXY_AUTHORIZATION, TE, TRAILER,
+            TRANSFER_ENCODING, UPGRADE,
         },
         uri::{Authority, PathAndQuery, Scheme},
     },
     response::{IntoResponse as _, Response},
-    routing::{get, post},
-};
-use client::{
-    api::{self},
-    secrets::random_secret,
+    routing::get,
 };
 use contracts::{
     problem::{Code, Problem},
     registry::{Kind, routing},
     size::REQUEST_BYTES_MAX,
 };
-use edge::{
-    http::{
-        HttpRejection, fallback,
-        rejection::RejectionContext,
-        server::{self, ConnectionLimits},
-        tls::Tls,
-    },
-    session::codes::Codes,
+use edge::http::{
+    HttpRejection, body, fallback,
+    rejection::RejectionContext,
+    server::{self, ConnectionLimits},
+    tls::Tls,
 };
 use futures::{TryStreamExt as _, future};
 use hyper_util::{
@@ -49,7 +39,10 @@ use serde_json::{Map, Value, json};
 use tokio::{net::TcpListener, time::timeout};
 use tokio_util::sync::CancellationToken;
 
-use crate::upstreams::{RESPONSE_TIMEOUT, Upstreams};
+use crate::{
+    sign_in_links::{SignInLinks, code_in},
+    upstreams::{RESPONSE_TIMEOUT, Upstreams},
+};
 
 /// The maximum number of concurrent connections. Each needs a second, upstream connection, and the usual limit is
 /// 1,024 open files per process.
@@ -76,48 +69,14 @@ static HOP_BY_HOP: [HeaderName; 8] = [
 #[derive(Clone)]
 struct Gateway {
     upstreams: Upstreams,
-    codes: Codes,
+    links: SignInLinks,
     is_encrypted: bool,
     client: Client<HttpConnector, Body>,
 }
 
-/// Creates a one-time link that signs a browser in as the token's owner. `url` is the URL of the gateway, which
-/// must share the same `codes`. The code is in the URL fragment, so browsers do not send it with the page request
-/// and it never appears in logs.
-pub fn sign_in_link(codes: &Codes, url: &str, token: &str) -> String {
-    let code = random_secret();
-    codes.add(&code, token);
-    format!("{url}/sign-in#code={code}")
-}
-
-/// Returns the path of a sign-in link for the caller's token, once the projector has accepted that token.
-async fn issue_link(
-    State(gateway): State<Gateway>,
-    headers: HeaderMap,
-) -> Result<Json<String>, HttpRejection> {
-    let token = headers
-        .get(AUTHORIZATION)
-        .and_then(|it| it.to_str().ok()?.strip_prefix("Bearer "));
-    let token = token.unwrap_or_default();
-    let accepted = async {
-        gateway
-            .upstreams
-            .token_client()?
-            .with_token(token)
-            .current_principal()
-            .await
-    };
-    let code = match accepted.await {
-        Ok(_) => return Ok(Json(sign_in_link(&gateway.codes, "", token))),
-        Err(failure) if failure.is_outcome_unknown() => Code::ServiceUnavailable,
-        Err(_) => Code::Unauthenticated,
-    };
-    Err(Problem::new(code, code.advice()).into())
-}
-
 /// Serves until `stop` is cancelled, and then waits for open requests to drain. `own_routes` are handled in this process.
 pub async fn serve(
-    codes: Codes,
+    links: SignInLinks,
     listener: TcpListener,
     tls: Option<Arc<Tls>>,
     upstreams: Upstreams,
@@ -133,7 +92,7 @@ pub async fn serve(
         .build(connector);
     let gateway = Gateway {
         upstreams,
-        codes,
+        links,
         is_encrypted: tls.is_some(),
         client,
     };
@@ -143,7 +102,6 @@ pub async fn serve(
             get(|| async { Json(json!({ "status": "alive" })) }),
         )
         .route("/readyz", get(ready))
-        .route(api::SIGN_IN_LINKS, post(issue_link))
         .fallback(forward)
         .with_state(gateway)
         .merge(own_routes);
@@ -198,18 +156,18 @@ impl Gateway {
         Ok(self.proxy(request, address).await?)
     }
 
-    /// Forwards a sign-in request to the projector. If the request contains a one-time code, the code is replaced
-    /// with the user's token. The code stays valid if the projector is unreachable or returns a server error.
+    /// Forwards a sign-in request to the projector. Clients of releases before 0.4.0 send the code of a link here, which is
+    /// replaced with its token.
     async fn sign_in(&self, request: Request) -> Result<Response, HttpRejection> {
-        let (request, code) = self.codes.redeem(request).await?;
-        let result = self.proxy(request, self.upstreams.projector).await;
-        let has_failed = result
-            .as_ref()
-            .map_or(true, |response| response.status().is_server_error());
-        if has_failed && let Some(code) = code {
-            self.codes.insert(code);
-        }
-        Ok(result?)
+        let (mut parts, content) = request.into_parts();
+        let input = body::read_unauthenticated(&parts.headers, content).await?;
+        let text = match code_in(&input) {
+            Some(code) => json!({ "token": self.links.redeem(code).await? }).to_string(),
+            None => Value::Object(input).to_string(),
+        };
+        parts.headers.insert(CONTENT_LENGTH, text.len().into());
+        let request = Request::from_parts(parts, Body::from(text));
+        Ok(self.proxy(request, self.upstreams.projector).await?)
     }
 
     async fn proxy(&self, mut request: Request, to: SocketAddr) -> Result<Response, Problem> {

@@ -93,7 +93,7 @@ pub const OUTCOME_TIMEOUT: Duration = Duration::from_secs(10);
 pub async fn start(host: Arc<Host>, config: Config) -> anyhow::Result<Work> {
     let principals = config.principals()?.with_log(Arc::clone(&host)).await;
     let replica = edge::replica::describe(Service::Intake.as_str(), principals.seal());
-    let reports = edge::replica::report(Arc::clone(&host), replica);
+    let reports = edge::replica::report(Arc::clone(&host), move || replica.clone());
     let authenticator =
         Authenticator::new(principals, Limits::default(), Arc::clone(&host.ambient));
     let intake = Intake::new(

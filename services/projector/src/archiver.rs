@@ -9,6 +9,7 @@
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use contracts::{
+    operations::health::BackupState,
     position::{Positions, StreamId},
     subject::{AggregateId, ROOT},
 };
@@ -116,14 +117,14 @@ pub async fn run(
     options: Option<(ConnectOptions, LiveWindow)>,
     positions: watch::Receiver<Positions>,
     eraser: Eraser,
-    prints_reports: bool,
+    reporter: backup::Reporter,
 ) {
     let Some((options, live)) = options else {
         tracing::warn!(
             "ARCHIVING IS DISABLED and the log's streams will grow without bound: set `{}` for the projector",
             edge::config::names::ARCHIVER_PASSWORD_FILE
         );
-        return;
+        return reporter.set(BackupState::Off);
     };
     let archiver = tokio::select! {
         archiver = connect(&host, &options, live) => archiver,
@@ -139,7 +140,7 @@ pub async fn run(
     };
     tokio::join!(
         archiving,
-        backup::run(&host, &archiver, positions.clone(), prints_reports).boxed()
+        backup::run(&host, &archiver, positions.clone(), &reporter).boxed()
     );
 }
 

@@ -6,7 +6,10 @@ use std::{
     time::Duration,
 };
 
-use contracts::position::Positions;
+use contracts::{
+    operations::health::{BackupReport, BackupState},
+    position::Positions,
+};
 use edge::config::archive::BACKUP_REPORT;
 use futures::FutureExt as _;
 use host::{failpoint, process::Host};
@@ -32,22 +35,47 @@ const URGENT_INTERVAL: Duration = Duration::from_millis(250);
 /// of cleanups and of repeated warnings.
 const UPKEEP_INTERVAL: Duration = Duration::from_mins(1);
 
-/// The lag that is printed as an outage.
+/// The lag that is reported as an outage.
 const OUTAGE: Duration = Duration::from_secs(15);
 
 /// How long a shutdown waits for the last shipment.
 const LAST_SHIPMENT_TIMEOUT: Duration = Duration::from_secs(3);
 
+/// Tells `health.get` how the backup is doing.
+pub struct Reporter {
+    report: watch::Sender<BackupReport>,
+    /// Whether an outage is also printed, for `up`.
+    prints: bool,
+}
+
+impl Reporter {
+    pub fn new(prints: bool) -> (Self, watch::Receiver<BackupReport>) {
+        let (report, receiver) = watch::channel(BackupReport::new(BackupState::Starting));
+        (Self { report, prints }, receiver)
+    }
+
+    pub fn set(&self, state: BackupState) {
+        self.report.send_replace(BackupReport::new(state));
+    }
+
+    fn set_failing(&self, lag: Duration) {
+        self.report.send_replace(BackupReport {
+            state: BackupState::Failing,
+            lag_seconds: lag.as_secs(),
+        });
+    }
+}
+
 pub async fn run(
     host: &Host,
     archiver: &Archiver,
     positions: watch::Receiver<Positions>,
-    prints_reports: bool,
+    reporter: &Reporter,
 ) {
     let mut shipper = Shipper::new(archiver).with_cache(host.journal.read_cache());
     let (has_shipped, first_shipment) = watch::channel(false);
     tokio::select! {
-        () = follow(host, archiver, &mut shipper, positions, &has_shipped, prints_reports) => {}
+        () = follow(host, archiver, &mut shipper, positions, &has_shipped, reporter) => {}
         never = tidy(archiver, first_shipment) => match never {},
         () = host.shutdown.cancelled() => {}
     }
@@ -72,7 +100,7 @@ async fn follow(
     shipper: &mut Shipper<'_>,
     mut positions: watch::Receiver<Positions>,
     has_shipped: &watch::Sender<bool>,
-    prints_reports: bool,
+    reporter: &Reporter,
 ) {
     let mut requests = None;
     let mut waiting = Vec::new();
@@ -84,15 +112,20 @@ async fn follow(
         positions.mark_unchanged();
         let mut lag = Lag {
             since: started,
-            prints: prints_reports && *has_shipped.borrow(),
+            prints: reporter.prints && *has_shipped.borrow(),
             is_printed: false,
         };
         let has_storage = tokio::select! {
             has_storage = ship_with_retries(archiver, shipper) => has_storage,
-            never = lag.report(host) => match never {},
+            never = lag.report(host, reporter) => match never {},
         };
         lag.end(host);
         host.metrics.archiving.set_backup_enabled(has_storage);
+        reporter.set(if has_storage {
+            BackupState::Current
+        } else {
+            BackupState::Off
+        });
         has_shipped.send_replace(has_storage);
         for request in waiting.drain(..) {
             // Without a response, the executor continues after its time limit.
@@ -161,11 +194,14 @@ struct Lag {
 }
 
 impl Lag {
-    async fn report(&mut self, host: &Host) -> Infallible {
+    async fn report(&mut self, host: &Host, reporter: &Reporter) -> Infallible {
         loop {
             sleep(Duration::from_secs(1)).await;
             let lag = self.since.elapsed();
             host.metrics.archiving.set_backup_lag(lag);
+            if lag >= OUTAGE {
+                reporter.set_failing(lag);
+            }
             if self.prints && !self.is_printed && lag >= OUTAGE {
                 self.is_printed = true;
                 print(

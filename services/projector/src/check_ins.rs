@@ -14,7 +14,7 @@ use contracts::{
     canonical::Digest,
     event::Service,
     ids::{ChannelName, SkillKey, WorkspaceId},
-    operations::health::{ReplicaStatus, RunnerStatus},
+    operations::health::{BackupReport, BackupState, ReplicaStatus, RunnerStatus},
     position::{Position, Positions, StreamId},
     principal::CHANNEL_PREFIX,
     runner::{
@@ -29,6 +29,7 @@ use journal::{
 };
 use serde::de::DeserializeOwned;
 use tokio::{
+    sync::watch,
     task::JoinSet,
     time::{Instant, sleep, timeout},
 };
@@ -46,6 +47,7 @@ const KEY_MISMATCH_DELAY: Duration = Duration::from_secs(1);
 
 pub struct CheckIns {
     own: ReplicaStatus,
+    backup: watch::Receiver<BackupReport>,
     runners: Reports<RunnerStatus>,
     replicas: Reports<ReplicaStatus>,
 }
@@ -58,11 +60,19 @@ struct Question {
 }
 
 impl CheckIns {
-    pub fn new(session_key: Option<&Seal>) -> Self {
+    pub fn new(session_key: Option<&Seal>, backup: watch::Receiver<BackupReport>) -> Self {
         Self {
+            backup,
             own: edge::replica::describe(Service::Projector.as_str(), session_key),
             runners: Reports::new(),
             replicas: Reports::new(),
+        }
+    }
+
+    fn status(&self) -> ReplicaStatus {
+        ReplicaStatus {
+            backup: Some(self.backup.borrow().clone()),
+            ..self.own.clone()
         }
     }
 
@@ -120,8 +130,30 @@ pub async fn serve(api: &Arc<Api>) {
     tokio::join!(
         serve_subject(api, &runners, CheckIns::record_runner),
         serve_subject(api, &replicas, CheckIns::record_replica),
-        edge::replica::report(Arc::clone(&api.host), api.check_ins.own.clone()),
+        edge::replica::report(Arc::clone(&api.host), || api.check_ins.status()),
+        report_backup(api),
     );
+}
+
+/// Reports a change of the backup's state before the next check-in is due.
+async fn report_backup(api: &Api) {
+    let host = &api.host;
+    let mut backup = api.check_ins.backup.clone();
+    let mut reported = BackupState::Starting;
+    loop {
+        let changed = async {
+            backup
+                .wait_for(|it| it.state != reported)
+                .await
+                .map(|it| it.state)
+        };
+        let Some(Ok(state)) = host.shutdown.run_until_cancelled(changed).await else {
+            return;
+        };
+        reported = state;
+        let status = api.check_ins.status();
+        edge::replica::send(host, &WorkspaceId::global(), Some(&status)).await;
+    }
 }
 
 async fn serve_subject<Status: DeserializeOwned>(

@@ -138,18 +138,19 @@ pub async fn start(host: Arc<Host>, config: Config) -> anyhow::Result<Work> {
         projection.scrubbed(),
     )?;
     let eraser_status = eraser.status();
+    let (reporter, backup) = backup::Reporter::new(config.archive.prints_reports);
     let archiving = archiver::run(
         Arc::clone(&host),
         archiver_options,
         positions.clone(),
         eraser,
-        config.archive.prints_reports,
+        reporter,
     );
     if let Some(postgres) = postgres {
         // Nothing waits for this task, so PostgreSQL cannot delay queries, archiving or shutdown.
         tokio::spawn(postgres.run(positions.clone()));
     }
-    let check_ins = check_ins::CheckIns::new(principals.seal());
+    let check_ins = check_ins::CheckIns::new(principals.seal(), backup);
     let authenticator =
         Authenticator::new(principals, Limits::default(), Arc::clone(&host.ambient));
     let api = Arc::new(Api {

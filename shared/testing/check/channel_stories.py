@@ -409,6 +409,29 @@ class ChannelCheck(Check):
         self.processes.until(gateway, log, "the gateway is running")
         return gateway, f"http://{address.read_text().strip()}"
 
+    def returning_channel(self) -> None:
+        """A channel that is added again is a new principal, which cannot read its predecessor's requests."""
+        command = {"match": "invoice.sent", "call": "core.echo/echo", "key": "{data.invoice}", "reply": False}
+        billing = {"kind": "webhook", "secret": "${WEBHOOK_SECRET}", "commands": [command]}
+
+        def apply(channels: Json) -> None:
+            (self.root / "served.yaml").write_text(json.dumps({"channels": channels}))
+            self.run("controlplane", "apply", "--project", "served.yaml", "--key", "publisher.pem", "--trust", "--yes")
+
+        self.processes.close()
+        self.root /= "returning"
+        self.root.mkdir()
+        self.start()
+        apply({"billing": billing})
+        gateway, self.url = self.gateway("before", ready="/channels/billing")
+        self.send(webhook("invoice.sent", invoice="R-1"))
+        self.processes.forget(gateway)
+        apply({})
+        apply({"billing": billing})
+        _, self.url = self.gateway("after", ready="/channels/billing")
+        detail = self.send(webhook("invoice.sent", invoice="R-1"), 409)
+        expect("removed and added" in detail, "the conflict is not explained", detail)
+
     def replicas(self) -> None:
         for token in (self.root / ".control-plane-private").glob("*.token"):
             token.unlink()
@@ -541,6 +564,7 @@ def main() -> int:
             ("a gateway with another secret is reported", check.wrong_secret),
             ("gateways share a sender's limit", check.shared_rate),
             ("separate services post the file's approvals, and accept its voters", check.shared_approvals),
+            ("a channel that is added again does not reuse a key", check.returning_channel),
         ]
         return 0 if run_parts(parts, check.processes) else 1
 

@@ -60,10 +60,10 @@ def check(package: str, scratch: Path) -> bool:
     parts = [
         ("every container is ready", deployment.deploy),
         ("the project is applied", site.apply),
-        ("a sign-in, a personal account, a channel and a notification work", site.use),
+        ("a sign-in, a personal account, a connection, a channel and a notification work", site.use),
         ("the log has checkpoints and a backup", site.await_evidence),
         ("containers are killed", deployment.disrupt),
-        ("the sign-in, the account and the channel still work", site.use_again),
+        ("the sign-in, the account, the connection and the channel still work", site.use_again),
     ]
     try:
         has_passed = run_parts(parts, processes)

@@ -174,3 +174,12 @@ nodeSelector: {{ toYaml . | nindent 2 }}
 tolerations: {{ toYaml . | nindent 2 }}
 {{- end }}
 {{- end }}
+
+{{- define "credentials-volume" -}}
+- name: credentials
+  secret:
+    secretName: {{ include "credentials-secret" . }}
+    defaultMode: 0440
+    items:
+      - { key: credentials.key, path: credentials.key }
+{{- end }}

@@ -62,12 +62,7 @@ spec:
             defaultMode: 0440
             items:
               - { key: worker.password, path: worker.password }
-        - name: credentials
-          secret:
-            secretName: {{ include "credentials-secret" . }}
-            defaultMode: 0440
-            items:
-              - { key: credentials.key, path: credentials.key }
+        {{- include "credentials-volume" . | nindent 8 }}
         {{- if .Values.broker.tlsSecret }}
         {{- include "broker-ca-volume" . | nindent 8 }}
         {{- end }}

@@ -33,6 +33,7 @@
 {{- $isGateway := eq $service "gateway" }}
 {{- $isNotifier := eq $service "notifier" }}
 {{- $hasProject := and (or $isGateway $isNotifier) (include "project-image" $) }}
+{{- $hasConnections := and $isGateway $hasProject }}
 {{- $hasDestinations := and $isNotifier $.Values.notices.secret }}
 {{- $hasFiles := and $isNotifier $hasProject $.Values.notices.filesSecret }}
 {{- $hasStorage := and (not $isGateway) $.Values.storage.location }}
@@ -164,6 +165,9 @@ spec:
             {{- if $hasProject }}
             {{- include "project-variables" $ | nindent 12 }}
             {{- end }}
+            {{- if $hasConnections }}
+            - { name: CONTROL_PLANE_CREDENTIALS_KEY_FILE, value: /run/credentials/credentials.key }
+            {{- end }}
             {{- range $name, $value := $.Values.settings }}
             - { name: {{ $name }}, value: {{ include "scalar" $value | quote }} }
             {{- end }}
@@ -217,7 +221,13 @@ spec:
             {{- if $hasProject }}
             - { name: project, mountPath: /project, readOnly: true }
             {{- end }}
+            {{- if $hasConnections }}
+            - { name: credentials, mountPath: /run/credentials, readOnly: true }
+            {{- end }}
       volumes:
+        {{- if $hasConnections }}
+        {{- include "credentials-volume" $ | nindent 8 }}
+        {{- end }}
         {{- if $hasProject }}
         - name: project
           emptyDir: {}

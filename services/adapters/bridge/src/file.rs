@@ -10,7 +10,7 @@ use std::path::Path;
 use contracts::ids::{SkillKey, SkillVersion};
 pub use outbound::{
     Tls,
-    secret::{SecretFile, SecretVariable, Setting},
+    secret::{HeldSecret, SecretFile, SecretVariable, Setting},
 };
 pub use outbound_auth::oauth::OAuth;
 use schemars::JsonSchema;

@@ -7,12 +7,14 @@
 //! * [`mcp`]: tools of MCP servers; [`http`]: operations of HTTP APIs
 //! * [`proposal`]: generates a manifest and a bridge file from existing tools, for review and signing
 //! * [`remote`]: connections to the HTTP servers in a bridge file; `server`: their addresses and clients
+//! * [`connected`]: the remote tools that an administrator has connected in the console
 //! * [`credentials_error`]: why a credential is unavailable
 //! * [`accounts`]: each user's own account; [`sign_in`]: OAuth with a browser; [`store`]: the encrypted credentials
 //!
 //! By design, the bridge makes no decisions about a call. Policy has already evaluated it.
 
 pub mod accounts;
+pub mod connected;
 pub mod credentials_error;
 pub mod file;
 pub mod http;

@@ -13,7 +13,7 @@ use std::{
     sync::{Arc, OnceLock},
 };
 
-use contracts::{facts::facts_digest, ids::PrincipalId};
+use contracts::{facts::facts_digest, ids::PrincipalId, shared_state::CREDENTIALS_KEY_VARIABLE};
 use serde::{Serialize, de::DeserializeOwned};
 use serde_json::{Value, json};
 pub use shared_state::StoreError;
@@ -21,10 +21,9 @@ use shared_state::{Lock, Scope};
 use tokio::sync::OnceCell;
 use worker::Worker;
 
-use self::keys::KeyFile;
+pub use self::keys::KeyFile;
 
 const DIRECTORY_VARIABLE: &str = "CONTROL_PLANE_CREDENTIALS_DIR";
-const KEY_VARIABLE: &str = "CONTROL_PLANE_CREDENTIALS_KEY_FILE";
 
 /// The default names of the store and of its key file.
 pub const DIRECTORY_NAME: &str = "controlplane-credentials";
@@ -79,7 +78,9 @@ impl Store {
             .map(|it| KeyFile::automatic(it.join("controlplane").join(KEY_FILE_NAME)));
         Self::at(
             variable(DIRECTORY_VARIABLE).or(directory),
-            variable(KEY_VARIABLE).map(KeyFile::provided).or(key),
+            variable(CREDENTIALS_KEY_VARIABLE)
+                .map(KeyFile::provided)
+                .or(key),
         )
     }
 
@@ -102,6 +103,11 @@ impl Store {
                 is_supported: OnceCell::new(),
             });
         }
+    }
+
+    /// Returns `None` if there is neither a configured key file nor a home directory.
+    pub fn key(&self) -> Option<Arc<KeyFile>> {
+        self.key.clone()
     }
 
     /// Identifies the keys, without disclosing them.
@@ -185,7 +191,7 @@ impl Store {
             let variable = self
                 .key
                 .as_ref()
-                .map_or(KEY_VARIABLE, |_| DIRECTORY_VARIABLE);
+                .map_or(CREDENTIALS_KEY_VARIABLE, |_| DIRECTORY_VARIABLE);
             StoreError::Settings(format!(
                 "cannot determine the home directory for the credential store: set `{variable}`"
             ))

@@ -1,16 +1,13 @@
 //! Calls the API with the credentials of a request, so that the services authorize each change, and the log records
 //! who made it.
 
-use std::net::SocketAddr;
-
 use auth::principals::CREDENTIAL_HEADERS;
 use axum::{
-    body::Bytes,
-    http::{HeaderMap, Method, StatusCode, header::CONTENT_TYPE},
+    http::{HeaderMap, Method},
     response::{IntoResponse, Response},
 };
 use client::{
-    api::{self, CurrentPrincipal},
+    api::{Api, CurrentPrincipal, TokenClient},
     failure::Failure,
 };
 use contracts::{
@@ -19,46 +16,35 @@ use contracts::{
     registry::{Grant, OperationName},
 };
 use edge::{http::HttpRejection, session::csrf};
-use serde::{Deserialize, de::DeserializeOwned};
-use serde_json::Value;
+use serde::Deserialize;
+use serde_json::{Value, json};
+use shared_state::StoreError;
 
-use crate::upstreams::{RESPONSE_TIMEOUT, Upstreams};
-
-pub enum Rejection {
-    Problem(Box<Problem>),
-    /// The response of a service, which is forwarded unchanged.
-    Upstream(StatusCode, Bytes),
+pub struct Rejection {
+    problem: Box<Problem>,
 }
 
 pub struct Caller {
     pub principal: CurrentPrincipal,
-    session: Session,
-}
-
-struct Session {
-    upstreams: Upstreams,
-    headers: HeaderMap,
+    pub api: Api,
 }
 
 impl Caller {
     pub async fn authenticate(
-        upstreams: &Upstreams,
+        api: &TokenClient,
         method: &Method,
         headers: &HeaderMap,
     ) -> Result<Self, Rejection> {
         csrf::check(method, headers)?;
         let credentials = headers
             .iter()
-            .filter(|(name, _)| CREDENTIAL_HEADERS.contains(name) || *name == csrf::CONSOLE_HEADER);
-        let session = Session {
-            upstreams: upstreams.clone(),
-            headers: credentials
-                .map(|(name, value)| (name.clone(), value.clone()))
-                .collect(),
-        };
+            .filter(|(name, _)| CREDENTIAL_HEADERS.contains(name) || *name == csrf::CONSOLE_HEADER)
+            .map(|(name, value)| (name.clone(), value.clone()));
+        let client = api.with_credentials(credentials.collect());
+        let principal = client.current_principal().await?;
         Ok(Self {
-            principal: session.send(upstreams.projector, "me", None).await?,
-            session,
+            api: client.assume(principal.id.clone(), principal.workspace.clone()),
+            principal,
         })
     }
 
@@ -75,64 +61,52 @@ impl Caller {
         &self,
         operation: OperationName,
         input: &Value,
-    ) -> Result<Option<Positions>, Rejection> {
+    ) -> Result<Option<Positions>, Failure> {
         #[derive(Deserialize)]
         struct Output {
             position: Option<Positions>,
         }
-        let intake = self.session.upstreams.intake;
-        let sent = self
-            .session
-            .send(intake, operation.short_name(), Some(input));
-        sent.await.map(|it: Output| it.position)
-    }
-}
-
-impl Session {
-    async fn send<T: DeserializeOwned>(
-        &self,
-        service: SocketAddr,
-        name: &str,
-        input: Option<&Value>,
-    ) -> Result<T, Rejection> {
-        let unavailable = |_| Problem::of(Code::ServiceUnavailable);
-        let url = format!("http://{service}/v1/{name}");
-        let client = api::client()?;
-        let request = match input {
-            Some(input) => client.post(url).json(input),
-            None => client.get(url),
-        };
-        let request = request.headers(self.headers.clone());
-        let response = request.timeout(RESPONSE_TIMEOUT).send().await;
-        let response = response.map_err(unavailable)?;
-        let status = response.status();
-        if !status.is_success() {
-            let body = response.bytes().await.map_err(unavailable)?;
-            return Err(Rejection::Upstream(status, body));
-        }
-        Ok(response.json().await.map_err(unavailable)?)
+        let output: Output = self.api.call(operation, input).await?;
+        Ok(output.position)
     }
 }
 
 impl From<Problem> for Rejection {
     fn from(problem: Problem) -> Self {
-        Self::Problem(Box::new(problem))
+        Self {
+            problem: Box::new(problem),
+        }
     }
 }
 
 impl From<Failure> for Rejection {
+    /// Forwards the rejection of a service.
     fn from(failure: Failure) -> Self {
+        if let Failure::Rejected(rejection) = &failure
+            && let Ok(code) = Code::deserialize(json!(rejection.code))
+        {
+            let problem = Problem {
+                findings: rejection.findings.clone(),
+                ..Problem::new(code, rejection.detail.clone())
+            };
+            return problem.into();
+        }
+        if failure.is_outcome_unknown() {
+            return Problem::of(Code::ServiceUnavailable).into();
+        }
         Problem::new(Code::Internal, failure.chain()).into()
+    }
+}
+
+impl From<StoreError> for Rejection {
+    fn from(error: StoreError) -> Self {
+        let detail = format!("the gateway cannot use its connections: {error}");
+        Problem::new(Code::ServiceUnavailable, detail).into()
     }
 }
 
 impl IntoResponse for Rejection {
     fn into_response(self) -> Response {
-        match self {
-            Self::Problem(problem) => HttpRejection::from(*problem).into_response(),
-            Self::Upstream(status, body) => {
-                (status, [(CONTENT_TYPE, "application/problem+json")], body).into_response()
-            }
-        }
+        HttpRejection::from(*self.problem).into_response()
     }
 }

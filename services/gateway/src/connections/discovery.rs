@@ -1,10 +1,11 @@
 //! Validates a connection, and lists its tools. Every string in it is literal: none is expanded or used as a path.
 
-use std::{collections::BTreeMap, fmt::Display, io::Write as _, path::PathBuf, time::Duration};
+use std::{collections::BTreeMap, fmt::Display, path::PathBuf, time::Duration};
 
 use axum::http::{HeaderName, HeaderValue};
 use bridge::{
-    file::{BridgeFile, McpServer, Remote, SecretFile, Setting, Tools},
+    connected::{Connected, Credential, Target},
+    file::{McpServer, Remote, Tools},
     http, mcp,
     proposal::{
         Access, DiscoveredActions, PreviousImport, SkillIdentity, revise, skip_uninstallable,
@@ -24,7 +25,6 @@ use outbound::address::{PrivateAddressError, lookup};
 use reqwest::Url;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
-use tempfile::NamedTempFile;
 use tokio::{task::spawn_blocking, time::timeout};
 
 use super::Endpoint;
@@ -62,18 +62,17 @@ pub struct Discovered {
     pub name: SkillKey,
     /// Unsigned.
     pub manifests: Vec<SkillManifest>,
-    pub bridge: BridgeFile,
-    /// The file that `bridge` refers to. It is deleted unless it is kept.
-    pub secret: Option<NamedTempFile>,
-    /// The OpenAPI document of an API.
-    pub document: Option<Vec<u8>>,
+    pub connected: Connected,
     pub preview: Preview,
 }
 
 #[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
 pub struct Preview {
     /// Identifies the address and the tools.
     pub digest: Digest,
+    /// Whether connecting also makes the policy trust the gateway's key.
+    pub changes_trust: bool,
     tools: Vec<PreviewedTool>,
     notes: Vec<String>,
 }
@@ -93,14 +92,6 @@ struct Listed {
     document: Option<Vec<u8>>,
 }
 
-/// A header with a secret, such as `Authorization: Bearer …`.
-struct Credential<'a> {
-    name: &'a str,
-    /// The scheme, which is not masked in results.
-    prefix: &'a str,
-    secret: &'a str,
-}
-
 impl Connection {
     pub fn parse(bytes: &[u8]) -> Result<Self, Problem> {
         // The parser's message could quote the credential.
@@ -113,20 +104,11 @@ impl Connection {
 
     pub async fn discover(&self, endpoint: &Endpoint) -> Result<Discovered, Problem> {
         let name = self.name()?;
-        let credential = self.credential()?;
-        let mut remote = remote("url", &self.url, endpoint).await?;
-        let mut secret = None;
-        if let Some(credential) = &credential {
-            let (file, setting) = credential.save(endpoint).map_err(|error| {
-                Problem::new(
-                    Code::Internal,
-                    format!("cannot save the credential: {error}"),
-                )
-            })?;
-            remote.headers.insert(credential.name.to_owned(), setting);
-            secret = Some(file);
-        }
-        let listed = timeout(TIMEOUT, Box::pin(self.list(remote, endpoint))).await;
+        let target = Target {
+            credential: self.credential()?,
+            ..target("url", &self.url, endpoint).await?
+        };
+        let listed = timeout(TIMEOUT, Box::pin(self.list(target.remote(), endpoint))).await;
         let Listed {
             mut found,
             mut notes,
@@ -137,6 +119,10 @@ impl Connection {
                 format!("the server did not respond within {} s", TIMEOUT.as_secs()),
             )
         })??;
+        // The credential is stored separately.
+        if let Some(remote) = found.tools.remote_mut() {
+            remote.headers.clear();
+        }
         let assumed = found.assume_effects(&BTreeMap::new()).into_iter();
         notes.extend(assumed.filter_map(|it| Some(format!("{}: {}", it.action?, it.message))));
         let described = json!([found.description, found.actions]);
@@ -145,7 +131,7 @@ impl Connection {
         skip_uninstallable(&mut found, &names).map_err(|error| invalid("url", error))?;
         let skipped = found.skipped.iter();
         notes.extend(skipped.map(|it| format!("{} is omitted: {}", it.name, it.reason)));
-        if credential.is_some_and(|it| it.appears_in(&json!([described, notes]).to_string())) {
+        if contains_secret(&json!([described, notes]).to_string(), &target) {
             let message = "the descriptions of its tools contain the credential, which must not be stored in the log";
             return Err(invalid("url", message));
         }
@@ -153,10 +139,9 @@ impl Connection {
             let message = format!("it offers no usable tools. {}", notes.join(". "));
             return Err(invalid("url", message.trim_end()));
         }
-        Ok(Discovered {
-            document,
-            ..describe(&found, &names, digest, notes, secret)?
-        })
+        let mut discovered = describe(&found, &names, digest, notes, target)?;
+        discovered.connected.document = document;
+        Ok(discovered)
     }
 
     fn name(&self) -> Result<SkillKey, Problem> {
@@ -177,7 +162,7 @@ impl Connection {
         name.parse().map_err(|error| invalid("name", error))
     }
 
-    fn credential(&self) -> Result<Option<Credential<'_>>, Problem> {
+    fn credential(&self) -> Result<Option<Credential>, Problem> {
         let Some(value) = self.header_value.as_deref().map(str::trim) else {
             return Ok(None);
         };
@@ -203,9 +188,9 @@ impl Connection {
             Some(_) | None => ("", value),
         };
         Ok(Some(Credential {
-            name,
-            prefix,
-            secret,
+            header: name.to_owned(),
+            prefix: prefix.to_owned(),
+            secret: secret.to_owned(),
         }))
     }
 
@@ -275,22 +260,9 @@ impl Connection {
     }
 }
 
-impl Credential<'_> {
-    /// Only its owner can read the file. The bridge masks the content of such a file in results.
-    fn save(&self, endpoint: &Endpoint) -> std::io::Result<(NamedTempFile, Setting)> {
-        let mut file = NamedTempFile::with_prefix_in("credential-", &endpoint.secrets)?;
-        file.write_all(self.secret.as_bytes())?;
-        file.as_file().sync_all()?;
-        let setting = Setting::File(SecretFile {
-            file: file.path().to_owned(),
-            prefix: self.prefix.to_owned(),
-        });
-        Ok((file, setting))
-    }
-
-    fn appears_in(&self, text: &str) -> bool {
-        self.secret.len() >= DISTINCT_SECRET_BYTES_MIN && text.contains(self.secret)
-    }
+fn contains_secret(text: &str, target: &Target) -> bool {
+    let secret = target.credential.as_ref().map(|it| &it.secret);
+    secret.is_some_and(|it| it.len() >= DISTINCT_SECRET_BYTES_MIN && text.contains(it))
 }
 
 fn describe(
@@ -298,7 +270,7 @@ fn describe(
     names: &SkillIdentity,
     digest: Digest,
     mut notes: Vec<String>,
-    secret: Option<NamedTempFile>,
+    target: Target,
 ) -> Result<Discovered, Problem> {
     let proposal = found.proposal(names).map_err(|it| invalid("url", it))?;
     let revision = revise(&proposal, &PreviousImport::default(), true);
@@ -324,11 +296,14 @@ fn describe(
     Ok(Discovered {
         name: names.key.clone(),
         manifests: revision.manifests,
-        bridge: revision.bridge,
-        secret,
-        document: None,
+        connected: Connected {
+            target,
+            file: revision.bridge,
+            document: None,
+        },
         preview: Preview {
             digest,
+            changes_trust: false,
             tools: tools.collect(),
             notes,
         },
@@ -336,7 +311,7 @@ fn describe(
 }
 
 /// Returns a server without credentials. Unless it is marked as private, its client checks every connection again.
-async fn remote(field: &str, written: &str, endpoint: &Endpoint) -> Result<Remote, Problem> {
+async fn target(field: &str, written: &str, endpoint: &Endpoint) -> Result<Target, Problem> {
     let url = Url::parse(written)
         .ok()
         .filter(|it| written.len() <= URL_BYTES_MAX && matches!(it.scheme(), "http" | "https"));
@@ -359,14 +334,14 @@ async fn remote(field: &str, written: &str, endpoint: &Endpoint) -> Result<Remot
         return Err(invalid(
             field,
             format!(
-                "`{origin}` is in a private network: restart the control plane with `controlplane up --allow-private-tools`, or add the tool to `controlplane.yaml`"
+                "`{origin}` is in a private network: restart `controlplane up` or the gateways with `--allow-private-tools`, or add the tool to `controlplane.yaml`"
             ),
         ));
     }
-    Ok(Remote {
+    Ok(Target {
         url: written.to_owned(),
-        private: is_private,
-        ..Remote::default()
+        is_private,
+        credential: None,
     })
 }
 
@@ -379,7 +354,7 @@ async fn download(url: &str, api: &Remote, endpoint: &Endpoint) -> Result<Vec<u8
             format!("cannot download it: {}", outbound::cause(&error)),
         )
     };
-    let source = remote(FIELD, url, endpoint).await?;
+    let source = target(FIELD, url, endpoint).await?.remote();
     let connection = bridge::remote::Connection::new(&source).map_err(|it| invalid(FIELD, it))?;
     let mut request = connection.client().get(connection.url().clone());
     let is_same_origin =

@@ -11,35 +11,62 @@ pub const CHANGE_ROOT: &str = "cp.shared-changes";
 
 pub const ENTRY_BYTES_MAX: usize = 512 * 1024;
 
-/// The entries that one broker user may write.
+/// Names the file of the key that encrypts personal credentials and the console's connections.
+pub const CREDENTIALS_KEY_VARIABLE: &str = "CONTROL_PLANE_CREDENTIALS_KEY_FILE";
+
+/// The entries that one kind of broker user may write.
 #[derive(Debug, Clone)]
-pub struct Scope(String);
+pub struct Scope {
+    name: String,
+    is_writable: bool,
+}
 
 impl Scope {
     pub fn gateway() -> Self {
-        Self("gateway".to_owned())
+        Self::named("gateway".to_owned())
     }
 
     /// The scope of the workers of a workspace.
     pub fn tools(workspace: &str) -> Self {
-        Self(format!("tools.{workspace}"))
+        Self::named(format!("tools.{workspace}"))
+    }
+
+    /// The tools that were connected in the console. Gateways write them, and runners only read them.
+    pub fn connections(workspace: &str) -> Self {
+        Self::named(format!("connections.{workspace}"))
+    }
+
+    #[must_use]
+    pub fn read_only(self) -> Self {
+        Self {
+            is_writable: false,
+            ..self
+        }
+    }
+
+    const fn named(name: String) -> Self {
+        Self {
+            name,
+            is_writable: true,
+        }
     }
 
     pub fn entry(&self, tokens: &str) -> String {
-        format!("{ENTRY_ROOT}.{}.{tokens}", self.0)
+        format!("{ENTRY_ROOT}.{}.{tokens}", self.name)
     }
 
     pub fn change(&self, tokens: &str) -> String {
-        format!("{CHANGE_ROOT}.{}.{tokens}", self.0)
+        format!("{CHANGE_ROOT}.{}.{tokens}", self.name)
     }
 
     /// Returns the subjects that a user of this scope publishes to. A direct get or a consumer would deliver an entry
     /// unchanged to a subject of the user's choice, which could forge an event.
-    pub fn publish_subjects(&self) -> [String; 3] {
-        [
-            self.entry(">"),
-            self.change(">"),
-            format!("$JS.API.STREAM.MSG.GET.{STREAM}"),
-        ]
+    pub fn publish_subjects(&self) -> Vec<String> {
+        let mut subjects = Vec::new();
+        if self.is_writable {
+            subjects.extend([self.entry(">"), self.change(">")]);
+        }
+        subjects.push(format!("$JS.API.STREAM.MSG.GET.{STREAM}"));
+        subjects
     }
 }

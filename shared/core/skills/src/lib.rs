@@ -6,7 +6,7 @@
 //!
 //! * [`canonical`]: the bytes that a publisher signs
 //! * [`key`]: parses and encodes keys
-//! * [`signature`]: creates and verifies signatures
+//! * [`signature`]: creates and verifies signatures; [`publisher`]: whose key it is
 //! * [`entry_point`]: the addresses at which skills are called
 //! * [`mod@verify`]: runs all checks and reports all findings at once
 //! * [`manifest_error`]: the findings and their codes
@@ -19,6 +19,7 @@ pub mod entry_point;
 pub mod key;
 pub mod manifest_error;
 pub mod meaning;
+pub mod publisher;
 pub mod review;
 pub mod shape;
 pub mod signature;

@@ -54,6 +54,7 @@ impl Purpose {
 pub struct Seal {
     keys: Vec<LessSafeKey>,
     fingerprints: Vec<String>,
+    publisher_seed: [u8; 32],
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
@@ -68,12 +69,14 @@ impl Seal {
     pub fn parse(text: &Secret) -> Result<Self, KeyTooShort> {
         let lines = text.reveal().lines().map(str::trim);
         let lines: Vec<_> = lines.filter(|line| !line.is_empty()).collect();
-        if lines.is_empty() || lines.iter().any(|line| line.len() < CHARS_MIN) {
+        let first = lines.first().ok_or(KeyTooShort)?;
+        if lines.iter().any(|line| line.len() < CHARS_MIN) {
             return Err(KeyTooShort);
         }
         let keys: Option<_> = lines.iter().copied().map(key).collect();
         Ok(Self {
             keys: keys.ok_or(KeyTooShort)?,
+            publisher_seed: publisher_seed(first).ok_or(KeyTooShort)?,
             fingerprints: lines.into_iter().map(fingerprint).collect(),
         })
     }
@@ -81,6 +84,11 @@ impl Seal {
     /// Identifies the keys, without disclosing them.
     pub fn fingerprints(&self) -> &[String] {
         &self.fingerprints
+    }
+
+    /// Returns the private key with which the gateway signs the tools of the console. It derives from the first key.
+    pub const fn publisher_seed(&self) -> [u8; 32] {
+        self.publisher_seed
     }
 
     /// Encrypts a value. `random` must never be reused.
@@ -117,6 +125,14 @@ fn key(line: &str) -> Option<LessSafeKey> {
     let secret = Salt::new(HKDF_SHA256, b"control-plane").extract(line.as_bytes());
     let key = secret.expand(&[b"sessions"], &AES_256_GCM).ok()?;
     Some(LessSafeKey::new(UnboundKey::from(key)))
+}
+
+fn publisher_seed(line: &str) -> Option<[u8; 32]> {
+    let secret = Salt::new(HKDF_SHA256, b"control-plane").extract(line.as_bytes());
+    let mut seed = [0; 32];
+    let expanded = secret.expand(&[b"publisher"], HKDF_SHA256).ok()?;
+    expanded.fill(&mut seed).ok()?;
+    Some(seed)
 }
 
 fn fingerprint(line: &str) -> String {

@@ -14,7 +14,7 @@ use contracts::{
     canonical::decimal,
     ids::{PrincipalId, WorkspaceId},
     operations::{WARNING_HEADER, principal::TokenOutput},
-    registry::{Kind, OperationName},
+    registry::{Kind, OperationName, routing::SIGN_IN_LINKS},
 };
 use outbound::{Options, SetupError, Tls};
 use reqwest::{RequestBuilder, Response, Url, header};
@@ -33,6 +33,8 @@ pub struct TokenClient {
     commands_url: String,
     queries_url: String,
     token: String,
+    /// The credentials of another request, which replace the token.
+    forwarded: Option<header::HeaderMap>,
     /// Whether a request of this client, or of one of its clones, has succeeded.
     has_succeeded: Arc<AtomicBool>,
 }
@@ -59,6 +61,7 @@ impl TokenClient {
             commands_url: commands,
             queries_url: queries,
             token: String::new(),
+            forwarded: None,
             has_succeeded: Arc::default(),
         }
     }
@@ -68,8 +71,18 @@ impl TokenClient {
     pub fn with_token(&self, token: &str) -> Self {
         Self {
             token: token.to_owned(),
+            forwarded: None,
             has_succeeded: Arc::default(),
             ..self.clone()
+        }
+    }
+
+    /// Returns a copy of this client that authenticates with these headers, such as a browser's cookies.
+    #[must_use]
+    pub fn with_credentials(&self, headers: header::HeaderMap) -> Self {
+        Self {
+            forwarded: Some(headers),
+            ..self.with_token("")
         }
     }
 
@@ -81,7 +94,7 @@ impl TokenClient {
         principal.map_err(|error| invalid_response(&url, error))
     }
 
-    /// Requests the path of a link that signs a browser in with the token, once. Only `up` issues links.
+    /// Requests the path of a link that signs a browser in with the token, once.
     pub async fn sign_in_link(&self) -> Result<String, Failure> {
         let url = format!("{}{SIGN_IN_LINKS}", self.commands_url);
         let request = self.http.post(&url).timeout(REQUEST_TIMEOUT);
@@ -132,7 +145,11 @@ impl TokenClient {
 
     /// Sends a request to `url` with the token. An error status is returned as a rejection.
     async fn send(&self, url: &str, request: RequestBuilder) -> Result<Response, Failure> {
-        let response = request.bearer_auth(&self.token).send().await;
+        let request = match &self.forwarded {
+            Some(headers) => request.headers(headers.clone()),
+            None => request.bearer_auth(&self.token),
+        };
+        let response = request.send().await;
         let response = response.map_err(|error| unreachable_error(url, error))?;
         let status = response.status();
         if status.is_success() {
@@ -145,9 +162,6 @@ impl TokenClient {
         Err(rejection(status.as_u16(), &url, &body, retry_after))
     }
 }
-
-/// The path at which the gateway of `up` issues sign-in links.
-pub const SIGN_IN_LINKS: &str = "/sign-in-links";
 
 /// The request timeout. The server may wait 10 s for a command's outcome before it reports the command as pending.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
@@ -210,6 +224,7 @@ impl Api {
             commands_url: context.url.trim_end_matches('/').to_owned(),
             queries_url: queries_url.trim_end_matches('/').to_owned(),
             token: token.to_owned(),
+            forwarded: None,
             has_succeeded: Arc::default(),
         })
     }
@@ -284,6 +299,14 @@ impl Api {
             eprintln!("warning: {warning}");
         }
         let body = response.bytes().await;
+        parse_output(&url, &body.map_err(|error| unreachable_error(&url, error))?)
+    }
+
+    /// Reads a path that the gateway serves.
+    pub async fn get<O: DeserializeOwned>(&self, path: &str) -> Result<O, Failure> {
+        let url = format!("{}{path}", self.client.commands_url);
+        let request = self.client.http.get(&url).timeout(REQUEST_TIMEOUT);
+        let body = self.client.send(&url, request).await?.bytes().await;
         parse_output(&url, &body.map_err(|error| unreachable_error(&url, error))?)
     }
 

@@ -69,6 +69,11 @@ pub struct ApiRejection {
 }
 
 impl Failure {
+    /// Returns whether a request for one of the gateway's paths found no gateway, or one without that path.
+    pub fn lacks_gateway(&self) -> bool {
+        matches!(self.status(), Some(404 | 405 | 502))
+    }
+
     pub fn unreachable(
         message: impl Into<String>,
         source: impl Into<Box<dyn Error + Send + Sync>>,

@@ -86,6 +86,8 @@ pub struct Config {
 pub struct ProjectLocation {
     pub file: PathBuf,
     pub workspace: contracts::ids::WorkspaceId,
+    /// Where to remember the applied destinations, so that they outlast a restart while the copy has other edits.
+    pub state: Option<PathBuf>,
 }
 
 impl ProjectLocation {
@@ -96,7 +98,11 @@ impl ProjectLocation {
         };
         let expected = "use the name of a workspace";
         let workspace = parse_var(names::WORKSPACE, expected, |text| text.parse().ok())?;
-        Ok(workspace.map(|workspace| Self { file, workspace }))
+        Ok(workspace.map(|workspace| Self {
+            file,
+            workspace,
+            state: var(names::NOTIFIER_STATE).map(PathBuf::from),
+        }))
     }
 }
 
@@ -207,6 +213,7 @@ pub mod names {
     pub const NOTICES_FILE: &str = "CONTROL_PLANE_NOTICES_FILE";
     /// This host's copy of a project file, and its workspace.
     pub const PROJECT: &str = "CONTROL_PLANE_PROJECT";
+    pub const NOTIFIER_STATE: &str = "CONTROL_PLANE_NOTIFIER_STATE";
     pub const WORKSPACE: &str = "CONTROL_PLANE_WORKSPACE";
     /// The public URL of the console, used for links in notifications.
     pub const CONSOLE_URL: &str = "CONTROL_PLANE_CONSOLE_URL";

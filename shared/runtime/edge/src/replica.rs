@@ -27,13 +27,14 @@ pub fn describe(service: &str, session_key: Option<&Seal>) -> ReplicaStatus {
         channels: None,
         channel_secrets: None,
         missing_destinations: None,
+        backup: None,
     }
 }
 
 /// Reports until the service stops.
-pub async fn report(host: Arc<Host>, status: ReplicaStatus) {
+pub async fn report(host: Arc<Host>, status: impl Fn() -> ReplicaStatus) {
     while !host.shutdown.is_cancelled() {
-        send(&host, &WorkspaceId::global(), Some(&status)).await;
+        send(&host, &WorkspaceId::global(), Some(&status())).await;
         pause(&host).await;
     }
     send(&host, &WorkspaceId::global(), None).await;

@@ -5,9 +5,7 @@
 //! * [`oidc`]: sign-in through an identity provider
 //! * [`workspaces`]: sessions in several workspaces
 //! * [`csrf`]: cross-site request forgery (CSRF) protection
-//! * [`codes`]: single-use sign-in codes
 
-pub mod codes;
 pub mod csrf;
 mod oidc;
 mod workspaces;

@@ -301,8 +301,9 @@ pub fn caller(workspace: &WorkspaceId, principal: &PrincipalId) -> Permissions {
 }
 
 /// Returns the permissions of a worker: receive and respond to calls for its skills, report progress, check in as a
-/// runner, share personal credentials with the workspace's other workers, and query its own user and account. The
-/// response to that query proves that the broker has received everything that the worker sent earlier.
+/// runner, share personal credentials with the workspace's other workers, read the console's connections, and query its
+/// own user and account. The response to that query proves that the broker has received everything that the worker sent
+/// earlier.
 pub fn worker<'a>(
     user: &str,
     workspace: &WorkspaceId,
@@ -333,28 +334,35 @@ fn worker_of_subjects(
     let mut permissions = replica(user, skills, &Scope::tools(workspace.as_str()));
     permissions.publish.extend(progress);
     permissions.publish.push(runner_subject(workspace));
-    permissions
-        .subscribe
-        .push(format!("{APPLIED_ROOT}.{workspace}.>"));
+    permissions.subscribe.extend([
+        format!("{APPLIED_ROOT}.{workspace}.>"),
+        Scope::connections(workspace.as_str()).change(">"),
+    ]);
     permissions
 }
 
-/// Returns the permissions of the gateway: check in, share state with its replicas, and post the replies of channels.
+/// Returns the permissions of the gateway: check in, share state with its replicas, store the console's connections, and post
+/// the replies of channels.
 pub fn gateway(user: &str) -> Permissions {
     let replies = format!("{SKILL_ROOT}.*.{CHANNEL_ENTRY_POINT}");
     let skills = vec![format!("{replies}.*"), replies];
     let mut permissions = replica(user, skills, &Scope::gateway());
+    let connections = Scope::connections("*");
+    permissions.publish.extend([
+        format!("{REPLICA_ROOT}.{GATEWAY}.*"),
+        connections.entry(">"),
+        connections.change(">"),
+    ]);
     permissions
-        .publish
-        .push(format!("{REPLICA_ROOT}.{GATEWAY}.*"));
-    permissions.subscribe.push(format!("{APPLIED_ROOT}.>"));
+        .subscribe
+        .extend([format!("{APPLIED_ROOT}.>"), connections.change(">")]);
     permissions
 }
 
 /// Returns the permissions to serve the skills at these subjects, and to share state in `scope`.
 fn replica(user: &str, skills: Vec<String>, scope: &Scope) -> Permissions {
     let any_call = format!("{}.*.*", inbox_prefix(Service::Executor.as_str()));
-    let mut publish = scope.publish_subjects().to_vec();
+    let mut publish = scope.publish_subjects();
     publish.push(ACCOUNT_QUERY.to_owned());
     publish.extend(
         skills

@@ -1,7 +1,7 @@
 //! Configuration values that can refer to a secret in a file or an environment variable.
 
 use std::{
-    env, fs, io,
+    env, fmt, fs, io,
     path::{Path, PathBuf},
 };
 
@@ -17,6 +17,24 @@ pub enum Setting {
     Text(String),
     File(SecretFile),
     Variable(SecretVariable),
+    /// No file can specify this.
+    #[serde(skip_deserializing)]
+    #[schemars(skip)]
+    Held(HeldSecret),
+}
+
+/// A secret in this process's memory. It is neither printed nor serialized.
+#[derive(Clone, PartialEq, Eq, Serialize)]
+pub struct HeldSecret {
+    #[serde(skip)]
+    pub value: String,
+    pub prefix: String,
+}
+
+impl fmt::Debug for HeldSecret {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("HeldSecret").finish_non_exhaustive()
+    }
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -71,6 +89,7 @@ impl Setting {
     pub fn parts(&self) -> Result<(&str, String), SecretError> {
         match self {
             Self::Text(text) => Ok(("", text.clone())),
+            Self::Held(HeldSecret { value, prefix }) => Ok((prefix, value.clone())),
             Self::File(SecretFile { file, prefix }) => Ok((prefix, read(file)?)),
             Self::Variable(SecretVariable { variable, prefix }) => {
                 let secret = env::var(variable).unwrap_or_default();

@@ -2266,6 +2266,13 @@ export interface HealthGetInput {
     /** The minimum log position that the response must reflect. */
     atLeast?: string;
 }
+export type BackupState = "current" | "off" | "starting" | "failing";
+/** How a projector's continuous backup is doing. */
+export interface BackupReport {
+    /** For how long the current shipment has been trying. */
+    lagSeconds: number;
+    state: BackupState;
+}
 export type ToolState = "starting" | "running" | "standby" | "differs" | "failed" | "not_installed";
 export interface ToolStatus {
     /** Why the tool is not running, or would not start again. */
@@ -2274,6 +2281,8 @@ export interface ToolStatus {
 }
 /** What one replica of a service reports about itself. */
 export interface ReplicaStatus {
+    /** Set only for a projector. */
+    backup?: BackupReport;
     /** A fingerprint of the secrets of each running channel. It is keyed with the session key. */
     channelSecrets?: Record<string, string>;
     /** The applied channels. Set only for a gateway that has a copy of this workspace's project. */

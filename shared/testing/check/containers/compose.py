@@ -38,7 +38,7 @@ class Compose:
         (self.root / "project/secrets").mkdir()
         for name, content in self.site.secret_files.items():
             (self.root / "project/secrets" / name).write_bytes(content)
-        (self.root / "secrets/gateway.env").write_text(f"CHAT_SECRET={notes_project.CHAT_SECRET}\n")
+        (self.root / "secrets/gateway.env").write_text(notes_project.FILES["cluster/etc/gateway.env"])
         model = json.loads(self.site.run(self.program, "--project-directory", self.root, "config", "--format=json"))
         self.services: Json = model["services"]
         self.containers = {name: self.container(name, model["secrets"]) for name in self.services}

@@ -117,7 +117,7 @@ class Kubernetes:
         for name, directory in {f"{RELEASE}-broker": broker, "principals": users, "tls": self.site.public_tls}.items():
             self.files[f"Secret/{name}"] = {it.name: it.read_bytes() for it in directory.iterdir()}
         self.files["Secret/bucket"] = {"credentials": self.site.start_bucket().encode()}
-        self.files["Secret/channels"] = {"CHAT_SECRET": notes_project.CHAT_SECRET.encode()}
+        self.files["Secret/channels"] = {name: it.encode() for name, it in notes_project.GATEWAY_VARIABLES.items()}
         self.files["Secret/files"] = self.site.secret_files
         for found in self.of_kind("Secret", "ConfigMap"):
             decode = base64.b64decode if found["kind"] == "Secret" else str.encode

@@ -26,7 +26,13 @@ PLACES_MAX = 24
 
 
 class Webhook(BaseHTTPRequestHandler):
-    """Accepts notifications."""
+    """Accepts notifications, and is the API that is connected in the console."""
+
+    def do_GET(self) -> None:
+        self.send_response_only(200 if self.headers["Authorization"] == "Bearer a-long-token" else 401)
+        self.send_header("Content-Type", "application/json")
+        self.end_headers()
+        self.wfile.write(b'{"issuer": "test"}')
 
     def do_POST(self) -> None:
         self.rfile.read(int(self.headers["Content-Length"]))
@@ -60,8 +66,9 @@ class Site:
                 (scratch / name).write_text(text)
         webhook = ThreadingHTTPServer((self.address, 0), Webhook)
         threading.Thread(target=webhook.serve_forever, daemon=True).start()
+        self.webhook_url = f"http://{self.address}:{webhook.server_port}"
         # The files that are not part of the project, and that each package provides in its own way.
-        self.secret_files = {"approvers.url": f"http://{self.address}:{webhook.server_port}".encode()}
+        self.secret_files = {"approvers.url": self.webhook_url.encode()}
         approvers = {"kind": "slack", "urlFile": "./secrets/approvers.url", "private": True}
         file = notes_project.PROJECT | {"notifications": {"approvers": approvers}}
         (self.project / "controlplane.yaml").write_text(json.dumps(file))
@@ -104,20 +111,22 @@ class Site:
                  "--yes")  # fmt: skip
 
     def use(self) -> None:
-        """Signs in by URL, calls a tool with a personal account, and sends a chat message and a notification."""
+        """Signs in by URL, connects a tool and a personal account, and sends a chat message and a notification."""
         self.ingress = notes_project.Ingress(PUBLIC, self.address, ssl.create_default_context(cafile=self.authority))
         self.token = json.loads(self.run("controlplane", "--json", "user", "add", "ann", "--role=submitter"))["token"]
         self.sign_in = self.ingress.sign_in(self.token, self.ingress)
         self.ingress.connect_account(self.token)
+        link = json.loads(self.run("controlplane", "--json", "open"))["url"]
+        self.ingress.connect_directory(link, self.webhook_url, self.ingress)
         for _ in range(4):
-            self.ingress.read_notes(self.sign_in)
+            self.ingress.use_tools(self.sign_in)
         self.ingress.send_event("before")
         status = json.loads(self.run("controlplane", "--json", "status"))
         expect(not status["channels"] + status["notifications"], "a part of the file is not running", str(status))
         self.run("controlplane", "notice", "test", "approvers")
 
     def use_again(self) -> None:
-        self.ingress.read_notes(self.ingress.refresh(self.sign_in))
+        self.ingress.use_tools(self.ingress.refresh(self.sign_in))
         self.ingress.send_event("after")
 
     def await_evidence(self) -> None:

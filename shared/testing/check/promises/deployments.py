@@ -250,6 +250,8 @@ class Services(Deployment):
         office_project.create(self.checkout)
         office_project.write(self.checkout, self.chat_url, [])
         self.run("controlplane", "check", "--project", str(self.checkout / "controlplane.yaml"))
+        doctor = subprocess.run(["controlplane", "doctor"], env=self.env, capture_output=True, text=True, check=False)
+        expect("no policy is active" in doctor.stdout, "`doctor` misses that there is no policy", doctor.stdout)
         policy = self.scratch / "policy"
         self.command("policy", "default", "--write", str(policy))
         keys = [{"publicKey": self.command("skill", "keygen", "--out", self.key)["publicKey"]}]

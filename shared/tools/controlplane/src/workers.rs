@@ -77,7 +77,7 @@ pub fn rotate_credentials(worker: &Worker, workspace: &WorkspaceId) {
             Ok(None) => {}
             Ok(Some(credentials)) => tracing::info!(
                 credentials,
-                "this workspace now needs only the first key of the credential store"
+                "this workspace's accounts now need only the first key of the credential store"
             ),
             Err(error) => tracing::warn!(%error, "cannot check the keys of the credential store"),
         }

@@ -3,6 +3,8 @@
 //! Their addresses and secrets come from this host's copy, and only if it has the applied version. Neither an API token
 //! nor an edit of the copy is therefore enough to redirect notifications.
 
+mod remembered;
+
 use std::{collections::BTreeMap, sync::Arc};
 
 use async_trait::async_trait;
@@ -25,9 +27,12 @@ use notifier::{
 };
 use project::{
     loaded::Project,
-    notifications::{self, Versions},
+    notifications::{self, Version, Versions},
 };
+use serde_json::Value;
 use tokio::{sync::Mutex, task::spawn_blocking, time::Instant};
+
+use self::remembered::Remembered;
 
 struct AppliedNotifications {
     host: Arc<Host>,
@@ -45,6 +50,7 @@ struct State {
     /// A destination stays here while it is applied, even if the copy moves ahead.
     found: ProjectDestinations,
     copy: Option<Loaded>,
+    remembered: Remembered,
 }
 
 struct Loaded {
@@ -57,7 +63,10 @@ struct Loaded {
 #[expect(clippy::unused_async, reason = "all services share this signature")]
 pub async fn start(host: Arc<Host>, config: Config) -> anyhow::Result<Work> {
     let copy = config.project.clone().map(|location| {
-        let state = Mutex::default();
+        let state = Mutex::new(State {
+            remembered: Remembered::read(location.state.clone()),
+            ..State::default()
+        });
         Arc::new(AppliedNotifications {
             host: Arc::clone(&host),
             location,
@@ -84,7 +93,7 @@ impl ProjectCopy for AppliedNotifications {
         }
         if !state.missing.is_empty() {
             self.reload(&mut state).await;
-            state.find_missing(self.workspace());
+            state.find_missing(&self.location);
         }
         if state.reasons() != before {
             self.report(&state).await;
@@ -148,21 +157,21 @@ impl State {
         let mut missing = applied.clone();
         missing.retain(|name, _| !is_unchanged(name) || self.missing.contains_key(name));
         self.found.retain(|name, _| is_unchanged(name));
+        self.remembered.keep(&applied);
         self.missing = missing;
         self.applied = applied;
         self.policy = Some(active.hash);
     }
 
-    fn find_missing(&mut self, workspace: &WorkspaceId) {
+    fn find_missing(&mut self, location: &ProjectLocation) {
+        let root = std::path::absolute(location.file.with_file_name(".")).unwrap_or_default();
         for (name, version) in self.missing.clone() {
-            let destination = match &self.copy {
-                Some(copy) if copy.versions.get(&name) == Some(&version) => {
-                    open(&copy.project, &name, workspace)
-                }
-                Some(_) => Err("the notifier's copy of the project file has another version of it: update that copy".to_owned()),
-                // The cause can quote the file, which may contain a secret.
-                None => Err("the notifier's copy of the project is missing or invalid: run `controlplane check` on it".to_owned()),
-            };
+            let definition = self.definition(&name, version, &location.workspace);
+            if let Ok(Some(definition)) = &definition {
+                self.remembered.add(&name, version, definition);
+            }
+            let open = |it: Value| ValidatedDestination::new(&it, &root).map(Arc::new);
+            let destination = definition.and_then(|it| it.map(open).transpose());
             if destination.is_ok() {
                 self.missing.remove(&name);
             }
@@ -172,15 +181,27 @@ impl State {
             };
         }
     }
-}
 
-fn open(
-    project: &Project,
-    name: &DestinationName,
-    workspace: &WorkspaceId,
-) -> Result<Option<Arc<ValidatedDestination>>, String> {
-    let definition = notifications::definition(project, name, workspace)?;
-    definition
-        .map(|it| ValidatedDestination::new(&it, &project.root).map(Arc::new))
-        .transpose()
+    /// Returns `None` if the project leaves the destination to the operator.
+    fn definition(
+        &self,
+        name: &DestinationName,
+        version: Version,
+        workspace: &WorkspaceId,
+    ) -> Result<Option<Value>, String> {
+        let problem = match &self.copy {
+            Some(copy) if copy.versions.get(name) == Some(&version) => {
+                return notifications::definition(&copy.project, name, workspace);
+            }
+            Some(_) => {
+                "the notifier's copy of the project file has another version of it: update that copy"
+            }
+            // The cause can quote the file, which may contain a secret.
+            None => {
+                "the notifier's copy of the project is missing or invalid: run `controlplane check` on it"
+            }
+        };
+        let remembered = self.remembered.get(name).cloned();
+        remembered.map(Some).ok_or_else(|| problem.to_owned())
+    }
 }

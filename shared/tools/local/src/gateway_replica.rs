@@ -1,13 +1,21 @@
-//! One replica of the gateway: the MCP endpoint, its sign-in, and a project's channels. `service gateway` and `up` both run it.
+//! One replica of the gateway: the MCP endpoint, sign-ins, a project's channels, and the console's connections.
+//! `service gateway` and `up` both run it.
 
-use std::{future::pending, path::PathBuf, sync::Arc, time::Duration};
+use std::{collections::BTreeMap, future::pending, path::PathBuf, sync::Arc, time::Duration};
 
 use axum::Router;
+use bridge::connected::Connections;
 use channels::{Cursors, Endpoint};
 use client::{api::TokenClient, context::Context, failure::Failure};
-use contracts::{operations::health::ReplicaStatus, runner::GATEWAY};
+use contracts::{
+    ids::SkillKey,
+    operations::health::ReplicaStatus,
+    runner::{AppliedTool, GATEWAY},
+};
 use edge::http::mcp::address::Address;
-use gateway::{channel_route, oauth, session_key::SessionKey};
+use gateway::{
+    channel_route, connections, oauth, session_key::SessionKey, sign_in_links::SignInLinks,
+};
 use mcp::{authorization::Authorization, http::McpEndpoint};
 use shared_state::{Scope, Store};
 use terminal::screen::Screen;
@@ -38,6 +46,8 @@ pub struct Settings {
     pub context: Context,
     /// Without one, there are no channels.
     pub project: Option<ProjectFiles>,
+    /// Without these, the console only shows the entry for a project file.
+    pub connections: Option<connections::Settings>,
 }
 
 /// Where sign-ins and the positions of channels are kept.
@@ -62,6 +72,10 @@ pub struct Replica {
     pub oauth: Arc<oauth::Server>,
     pub store: Store,
     pub handle: Handle,
+    pub links: SignInLinks,
+    connections: Option<Arc<connections::Endpoint>>,
+    /// The applied tools that `connections` knows.
+    followed_tools: BTreeMap<SkillKey, AppliedTool>,
     endpoint: Endpoint,
     channels: Option<AppliedChannels>,
     follower: Follower,
@@ -102,6 +116,7 @@ impl Replica {
             url,
             context,
             project,
+            connections,
         } = settings;
         let (store, user) = match store {
             Storage::Broker => (
@@ -112,6 +127,11 @@ impl Replica {
         };
         let is_shared = user == User::Gateway;
         let status = edge::replica::describe(GATEWAY, Some(&key.shared()));
+        let links = SignInLinks::new(store.clone(), api.clone());
+        let connections = connections.map(|it| {
+            tokio::spawn(rotate(it.store.clone()));
+            connections::Endpoint::new(it, api.clone(), &key)
+        });
         let oauth = oauth::Server::open(Arc::clone(&key), &store, api, address)?;
         let follower = Follower::new(worker.clone(), context.workspace.clone(), user).await;
         let endpoint = Endpoint::default();
@@ -141,6 +161,9 @@ impl Replica {
             oauth: Arc::new(oauth),
             store,
             handle: Handle(sender),
+            links,
+            connections,
+            followed_tools: BTreeMap::new(),
             endpoint,
             channels,
             follower,
@@ -157,6 +180,8 @@ impl Replica {
         McpEndpoint::new(authorization)
             .routes(stop.clone())
             .merge(oauth.routes(stop))
+            .merge(self.links.clone().routes())
+            .merge(connections::routes(self.connections.clone()))
             .merge(channel_route::to(&self.endpoint))
     }
 
@@ -177,6 +202,8 @@ impl Replica {
             if let Some(channels) = &mut self.channels {
                 channels.reconcile(follower).await;
             }
+            self.follow_tools().await;
+            let follower = &self.follower;
             let is_cut_off = follower.is_denied || follower.lost_at.is_some();
             let is_done = |it: &mut CatchUp| is_cut_off || follower.sequence() >= Some(it.sequence);
             for request in waiting.extract_if(.., is_done) {
@@ -187,6 +214,21 @@ impl Replica {
                 response = self.follower.check_in(status) => self.follower.receive(response).await,
                 () = files_changed(self.channels.as_ref()) => {}
                 Some(request) = self.requests.recv() => waiting.push(request),
+            }
+        }
+    }
+
+    async fn follow_tools(&mut self) {
+        if let Some(connections) = &self.connections
+            && let Some(applied) = &self.follower.applied
+            && self.follower.lost_at.is_none()
+            && applied.tools != self.followed_tools
+        {
+            match connections.follow(applied).await {
+                Ok(()) => self.followed_tools.clone_from(&applied.tools),
+                Err(error) => {
+                    tracing::warn!(%error, "cannot delete the connections that the project replaces");
+                }
             }
         }
     }
@@ -218,5 +260,16 @@ async fn files_changed(channels: Option<&AppliedChannels>) {
     match channels {
         Some(channels) => channels.changed().await,
         None => pending().await,
+    }
+}
+
+async fn rotate(store: Connections) {
+    match store.rotate().await {
+        Ok(None) => {}
+        Ok(Some(connections)) => tracing::info!(
+            connections,
+            "the console's connections now need only the first credentials key"
+        ),
+        Err(error) => tracing::warn!(%error, "cannot check the keys of the console's connections"),
     }
 }

@@ -4,6 +4,7 @@ use std::{net::SocketAddr, path::PathBuf, sync::Arc};
 
 use anyhow::Context as _;
 use axum::{Json, Router, extract::State, http::StatusCode, routing::get};
+use bridge::{connected::Connections, store::KeyFile};
 use client::{api::Api, context::Context, failure::Failure};
 use edge::{
     http::{
@@ -13,7 +14,7 @@ use edge::{
     },
     serve::write_address_file,
 };
-use gateway::{oauth, session_key::SessionKey};
+use gateway::{connections, oauth, session_key::SessionKey};
 use project::PRIVATE_DIRECTORY;
 use serde_json::{Value, json};
 use shared_state::Store;
@@ -41,6 +42,9 @@ pub struct Settings {
     pub project: Option<PathBuf>,
     /// Where to remember the channels that last matched the applied version.
     pub state: Option<PathBuf>,
+    /// The key that the runners have. Without it, the gateway hosts no connections.
+    pub credentials_key: Option<PathBuf>,
+    pub allows_private_tools: bool,
 }
 
 /// Serves until `stop`, and then lets open requests finish.
@@ -50,6 +54,8 @@ pub async fn run(
     stop: CancellationToken,
 ) -> Result<(), Failure> {
     let key = Arc::new(SessionKey::read(&settings.session_key)?);
+    let credentials_key = settings.credentials_key.clone().map(KeyFile::provided);
+    let credentials_key = credentials_key.map(Arc::new);
     let api = Api::token_client(&settings.context, "")?;
     let address = Address::new(&settings.url, None)
         .and_then(Address::with_configured_origins)
@@ -64,6 +70,13 @@ pub async fn run(
         is_optional: false,
         state: settings.state.clone(),
     });
+    let workspace = &settings.context.workspace;
+    let connections = credentials_key.map(|key| connections::Settings {
+        store: Connections::writable(&worker, workspace.as_str(), key),
+        workspace: workspace.clone(),
+        publisher_key: None,
+        allows_private: settings.allows_private_tools,
+    });
     let replica = gateway_replica::Settings {
         key,
         worker,
@@ -73,10 +86,11 @@ pub async fn run(
         url: settings.url.clone(),
         context: settings.context.clone(),
         project,
+        connections,
     };
     let replica = Box::pin(Replica::open(replica, screen)).await?;
     if let Err(error) = replica.store.check().await {
-        tracing::warn!("sign-ins and channels do not work yet, because {error}");
+        tracing::warn!("sign-ins, channels and connections do not work yet, because {error}");
     }
     let routes = replica.routes(stop.clone()).merge(probes(&replica));
     let handle = replica.handle.clone();

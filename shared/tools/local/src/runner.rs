@@ -13,7 +13,7 @@ mod copy;
 mod serving;
 mod tools;
 
-use std::{path::PathBuf, sync::Arc};
+use std::{collections::BTreeMap, path::PathBuf, sync::Arc};
 
 use bridge::placement::Placement;
 use contracts::operations::health::RunnerStatus;
@@ -23,7 +23,7 @@ use terminal::{screen::Screen, stop::Stop};
 use tokio::sync::Notify;
 use worker::Worker;
 
-use self::{copy::ProjectCopy, serving::Shared, tools::Tools};
+use self::{connections::Connections, copy::ProjectCopy, serving::Shared, tools::Tools};
 use crate::{
     follower::{CHECK_IN_DENIED, Follower, User, lasting_id},
     worker_login::WorkerLogin,
@@ -37,8 +37,6 @@ pub struct Settings {
     pub login: WorkerLogin,
     /// Where to remember the servers that last matched, so that they start again while the copy has other edits.
     pub state: Option<PathBuf>,
-    /// The file with the servers that were connected in the console.
-    pub connections: Option<PathBuf>,
     pub scope: Scope,
     /// Whether the `AWS_*` variables are the storage's credentials, which functions must not inherit.
     pub withholds_aws: bool,
@@ -47,8 +45,8 @@ pub struct Settings {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Scope {
     Everything,
-    /// As `bridge project` has always done: leaves functions to other workers, and serves its own copy until it has
-    /// learned what is applied.
+    /// As `bridge project` has always done: leaves functions and connections to other workers, and serves its own copy
+    /// until it has learned what is applied.
     Bridges,
 }
 
@@ -68,6 +66,7 @@ struct Runner {
     shared: Arc<Shared>,
     follower: Follower,
     copy: ProjectCopy,
+    connections: Connections,
     tools: Tools,
     reported: Option<Report>,
 }
@@ -91,6 +90,7 @@ pub async fn run(settings: Settings, worker: Worker, screen: Screen, stop: &Stop
         shared,
         follower,
         copy,
+        connections: Connections::default(),
         reported: None,
     };
     let graceful = stop.graceful_token();
@@ -108,6 +108,7 @@ impl Runner {
             tokio::select! {
                 response = self.follower.check_in(Some(status)) => self.follower.receive(response).await,
                 () = self.copy.changed() => {}
+                () = self.connections.changed() => {}
                 () = self.shared.changed.notified() => {}
             }
             self.copy.refresh().await;
@@ -123,8 +124,15 @@ impl Runner {
         } else {
             follower.applied.clone().unwrap_or_default()
         };
-        self.copy.connections.add_to(&mut wanted);
-        self.tools.reconcile(&wanted, &self.copy).await;
+        let settings = &self.shared.settings;
+        if follower.applied.is_some() && settings.scope == Scope::Everything {
+            self.connections
+                .start(&self.shared.worker, &settings.login.workspace);
+        }
+        self.connections.add_to(&mut wanted);
+        self.tools
+            .reconcile(&wanted, &self.copy, &self.connections)
+            .await;
         if let Some(applied) = &follower.applied {
             self.copy.remember(applied, self.tools.servers());
         }
@@ -132,7 +140,8 @@ impl Runner {
 
     /// Returns the current status, and logs what has changed.
     fn report(&mut self) -> RunnerStatus {
-        let tools = self.tools.statuses();
+        let mut tools: BTreeMap<_, _> = self.connections.failures().collect();
+        tools.extend(self.tools.statuses());
         let has_accounts = tools.keys().any(|it| self.copy.is_personal(it));
         let status = RunnerStatus {
             host: self.host.clone(),

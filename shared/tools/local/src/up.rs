@@ -14,7 +14,8 @@
 //! * [`child`]: process supervision; [`readiness`]: readiness checks; [`services`]: starts the services
 //! * `front`: starts the gateway
 //! * [`bridges`]: workers that call external tools; [`drafter`]: the optional drafter
-//! * [`project`]: applies the project file; [`connections`]: tools from the console; [`runner`]: runs both
+//! * [`project`]: applies the project file; [`runner`]: runs its tools
+//! * [`connections`]: a copy of the tools that were connected in the console
 //! * [`tenants`]: the broker's users; `tenant_updates`: updates them when workspaces and principals change
 //! * [`bootstrap`]: the initial policy and its trusted publishers
 
@@ -62,7 +63,7 @@ use client::{
 use contracts::{event::Service, hold::HoldScope, ids::WorkspaceId, registry::Role};
 use domain::catalogue::Catalogue;
 use edge::http::mcp::address::Address;
-use gateway::{connections::Endpoint, proxy};
+use gateway::sign_in_links::SignInLinks;
 use journal::{
     jetstream::{ConnectOptions, InstallOptions},
     layout::StreamCount,
@@ -81,6 +82,7 @@ use self::{
     directory::Directory,
     erasure_runs::{ErasureRuns, ProjectorLink},
     front::Front,
+    services::Notifier,
     setup::LocalSetup,
     tenant_updates::Updater,
     tenants::Tenants,
@@ -103,36 +105,11 @@ pub struct LocalControlPlane {
     /// The address of each instance of intake.
     pub intakes: Vec<SocketAddr>,
     bridges: Vec<bridges::RunningBridge>,
-    connections: Endpoint,
+    connections: Option<bridge::connected::Connections>,
     gateway: crate::gateway_replica::Handle,
     notifier: Notifier,
     /// Whether the `AWS_*` variables are the storage's credentials, which tools must not inherit.
     withholds_aws: bool,
-}
-
-/// Where the notifier's destinations come from.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Notifier {
-    Absent,
-    Project,
-    /// The file of `--notices`.
-    Configured,
-}
-
-impl Notifier {
-    /// Also returns the destinations file.
-    fn select(
-        directory: &Directory,
-        settings: &directory::Settings,
-    ) -> (Self, Option<std::path::PathBuf>) {
-        match &settings.notices {
-            Some(file) => (Self::Configured, Some(file.clone())),
-            None if directory.project_notices().exists() => {
-                (Self::Project, Some(directory.project_notices()))
-            }
-            None => (Self::Absent, None),
-        }
-    }
 }
 
 /// Starts the broker, the services and the gateway. On failure, `children` holds the processes that were already
@@ -274,7 +251,7 @@ async fn start_services(
     let url = public_url(listener.local_addr(), encryption.is_some())?;
     let checkpoint_key = keys::checkpoint_verifier(&directory.checkpoint_key())?;
     ensure_session_key(directory)?;
-    let (notifier, notices) = Notifier::select(directory, &settings);
+    let notifier = Notifier::select(directory, &settings, args);
     let addresses = services::start(
         &services::ServiceSettings {
             directory,
@@ -284,7 +261,7 @@ async fn start_services(
             durability: settings.durability,
             passwords: passwords.as_ref(),
             has_principal_users,
-            notices: notices.as_deref(),
+            notifier: &notifier,
             slack: settings.slack.as_deref(),
             extra_instances: args.extra_instances,
             erase_at: settings.erase_at.as_deref(),
@@ -296,18 +273,12 @@ async fn start_services(
     .await?;
     note_ready(screen, settings.notices.is_some());
 
-    let connections = Endpoint::new(
-        &addresses.upstreams,
-        &settings.workspace,
-        directory.connections(),
-        args.allow_private_tools,
-    );
     let front = Front {
         listener,
         tls: encryption,
         address: public_address(&url, args)?,
         project: project::selected_file(args),
-        routes: connections.clone().routes(),
+        allows_private_tools: args.allow_private_tools,
         upstreams: addresses.upstreams,
     };
 
@@ -327,25 +298,30 @@ async fn start_services(
         checkpoint_key: Some(checkpoint_key.to_string()),
         keys: Some(directory.keys()),
     };
-    let (gateway, codes) =
-        Box::pin(front.start(directory, &context, passwords.as_ref(), children)).await?;
+    let gateway = Box::pin(front.start(directory, &context, passwords.as_ref(), children)).await?;
     let bridges = bridges::start(&settings.bridges, directory, &context, children).await?;
     let catalogue = read_catalogue(&context, streams, passwords.as_ref()).await?;
     bootstrap::run(directory, &context, &catalogue, &args.trust, screen).await?;
     note_restore_holds(screen, &catalogue);
-    let approver = context.identities.get(Role::Approver.as_str());
     Ok(LocalControlPlane {
-        sign_in: approver.map(|it| proxy::sign_in_link(&codes, &context.url, &it.token)),
+        sign_in: approver_link(&gateway.links, &context).await,
         context,
         passwords,
         intakes: addresses.intakes,
         bridges,
-        connections,
-        gateway,
+        connections: gateway.connections,
+        gateway: gateway.handle,
         notifier,
         withholds_aws: storage.as_ref().is_some_and(storage::uses_environment),
         metrics: addresses.all.into_iter().map(metrics_url).collect(),
     })
+}
+
+/// Returns `None` if the approver is missing or revoked.
+async fn approver_link(links: &SignInLinks, context: &Context) -> Option<String> {
+    let approver = context.identities.get(Role::Approver.as_str())?;
+    let path = links.issue(&approver.token).await.ok()?;
+    Some(format!("{}{path}", context.url))
 }
 
 async fn read_catalogue(

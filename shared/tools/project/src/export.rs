@@ -387,6 +387,7 @@ fn references(
                 converter.relative(&it.file.to_string_lossy())
             ),
             Setting::Variable(it) => format!("{}${{{}}}", it.prefix, it.variable),
+            Setting::Held(it) => format!("{}{}", it.prefix, converter.secret(name, &it.value)),
         };
         (name.clone(), Text::String(text))
     };

@@ -8,12 +8,13 @@ use contracts::{
     canonical::Digest,
     ids::{DestinationName, WorkspaceId},
 };
+use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use crate::{channels::with_approvals, loaded::Project, record::Record, variables};
 
 /// Identifies the entries that define a destination.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Version {
     notification: Digest,
     channel: Option<Digest>,
@@ -30,7 +31,7 @@ pub fn declared(project: &Project) -> Versions {
     versions(&crate::plan::declared_record(&project.file))
 }
 
-fn versions(record: &Record) -> Versions {
+pub(crate) fn versions(record: &Record) -> Versions {
     let version = |(name, digest): (&DestinationName, &Digest)| {
         let mut channels = record.channels.iter();
         let channel = channels.find(|it| settings::principal(it.0).as_str() == name.as_str());

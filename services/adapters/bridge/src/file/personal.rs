@@ -222,6 +222,17 @@ impl Tools {
         }
     }
 
+    /// Like [`Self::remote`].
+    pub const fn remote_mut(&mut self) -> Option<&mut Remote> {
+        match self {
+            Self::Http(api) => Some(&mut api.server),
+            Self::Mcp(tools) => match &mut tools.server {
+                McpServer::Http(remote) => Some(remote),
+                McpServer::Process(_) => None,
+            },
+        }
+    }
+
     /// Removes the secrets with which a personal tool was imported, so that no call can use them.
     pub fn remove_shared_credential(&mut self) {
         let personal = self.personal().clone();

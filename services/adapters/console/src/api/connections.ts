@@ -1,10 +1,11 @@
-/** The remote tools that are connected in the console. Only `controlplane up` serves these endpoints. */
+/** The remote tools that are connected in the console. The gateway serves these endpoints. */
 import { ApiError, request } from './client';
 import type { ActionSummary } from './types';
 
 export interface Connection {
   name: string;
-  origin: string;
+  /** Null if the gateway cannot decrypt the connection. */
+  origin: string | null;
   skills: string[];
 }
 
@@ -19,6 +20,7 @@ export interface ConnectionRequest {
 
 export interface ConnectionPreview {
   digest: string;
+  changesTrust: boolean;
   tools: (Pick<ActionSummary, 'effect' | 'risk'> & { name: string; description: string | null })[];
   notes: string[];
 }
@@ -28,12 +30,12 @@ type Changed = { position: string | undefined };
 const send = <T>(method: string, path: string, body?: object) =>
   request(method, path, body) as Promise<unknown> as Promise<T>;
 
-/** Returns `undefined` if this installation cannot host connections. */
+/** Returns `undefined` if this installation cannot host connections. An ingress without a gateway returns 502. */
 export async function listConnections(): Promise<Connection[] | undefined> {
   try {
     return (await send<{ items: Connection[] }>('GET', '/connections')).items;
   } catch (error) {
-    if (error instanceof ApiError && [403, 404].includes(error.status)) return undefined;
+    if (error instanceof ApiError && [403, 404, 502].includes(error.status)) return undefined;
     throw error;
   }
 }

@@ -23,6 +23,10 @@ const SIGN_IN_ERRORS: Record<string, string> = {
     'Your identity was verified, but you do not have access to this control plane. Ask your administrator for access.',
 };
 
+/** Exchanges the code of a sign-in link for its token. */
+const redeemLink = (link: { code: string }): Promise<object> =>
+  request('POST', '/sign-in-links/redeem', link);
+
 export function SignIn() {
   const url = useLocation();
   const [token, setToken] = useState('');
@@ -35,7 +39,7 @@ export function SignIn() {
     setBusy(true);
     setErrorText('');
     try {
-      await request('POST', '/session', credential);
+      await request('POST', '/session', 'code' in credential ? await redeemLink(credential) : credential);
       expectSignIn();
       location.replace(nextPage(url));
     } catch (error) {

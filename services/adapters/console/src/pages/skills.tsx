@@ -93,7 +93,7 @@ export function Skills() {
     if (connection) {
       return (
         <>
-          <p>{connection.origin}</p>
+          <p>{connection.origin ?? 'Its saved address and token cannot be decrypted.'}</p>
           {may('skill.install') && may('skill.disable') && (
             <button type="button" aria-label={`Remove ${key}`} onClick={() => setRemoving(connection)}>
               Remove…

@@ -77,6 +77,15 @@ message! {
         /// The applied destinations that this replica cannot use, with the reasons. Set only for a notifier that has a copy
         /// of this workspace's project.
         missing_destinations: BTreeMap<DestinationName, String>,
+        /// Set only for a projector.
+        backup: BackupReport,
+    }
+
+    /// How a projector's continuous backup is doing.
+    output BackupReport {
+        state: BackupState,
+        /// For how long the current shipment has been trying.
+        lag_seconds: u64,
     }
 
     output ToolStatus {
@@ -100,6 +109,27 @@ pub enum ToolState {
     Failed,
     /// The tool is disabled, or `apply` has not installed it yet.
     NotInstalled,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum BackupState {
+    /// The log has no storage, or this projector lacks the archiver's password.
+    Off,
+    /// The first shipment has not finished yet.
+    Starting,
+    Current,
+    /// No shipment has succeeded for 15 seconds.
+    Failing,
+}
+
+impl BackupReport {
+    pub const fn new(state: BackupState) -> Self {
+        Self {
+            state,
+            lag_seconds: 0,
+        }
+    }
 }
 
 impl ReplicaStatus {

@@ -3,7 +3,10 @@
 
 use super::{
     Kind, OperationName,
-    routing::{API_DOCUMENT_PATHS, ASSETS, CONSENT_PAGE, PAGES, PREFIX, SESSION},
+    routing::{
+        API_DOCUMENT_PATHS, ASSETS, CONNECTION_PREVIEWS, CONNECTIONS, CONSENT_PAGE, PAGES, PREFIX,
+        SESSION, SIGN_IN_LINKS,
+    },
 };
 use crate::subject::ROOT;
 
@@ -61,12 +64,15 @@ pub fn console_paths() -> Paths {
     }
 }
 
-/// Returns the paths of MCP clients, their sign-in, and channels.
+/// Returns the paths of MCP clients, sign-ins, channels, and the console's connections.
 pub fn gateway_paths() -> Paths {
     let prefixes = [
         "/mcp",
         "/oauth",
         "/channels",
+        CONNECTIONS,
+        CONNECTION_PREVIEWS,
+        SIGN_IN_LINKS,
         "/.well-known/oauth-protected-resource",
         "/.well-known/oauth-authorization-server",
     ];

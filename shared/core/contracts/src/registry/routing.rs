@@ -47,6 +47,13 @@ pub const SESSION: &str = "/session";
 pub const SIGN_IN: &str = "/session/oidc";
 pub const SIGN_IN_CALLBACK: &str = "/session/oidc/callback";
 
+/// The gateway's path that issues one-time sign-in links.
+pub const SIGN_IN_LINKS: &str = "/sign-in-links";
+
+/// The gateway's paths with which the console connects remote tools.
+pub const CONNECTIONS: &str = "/connections";
+pub const CONNECTION_PREVIEWS: &str = "/connection-previews";
+
 /// Returns whether the path is a page of the web console.
 pub fn is_page(path: &str) -> bool {
     PAGES.iter().any(|page| matches_pattern(page, path))

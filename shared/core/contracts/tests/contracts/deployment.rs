@@ -45,7 +45,7 @@ fn nginx_has_the_routes_of_the_table() {
         &queries,
     );
 
-    let gateway = "    # Generated: MCP clients, their sign-in, and channels.";
+    let gateway = "    # Generated: MCP clients, sign-ins, channels and connections.";
     let console = locations(&console_paths(), &["proxy_pass http://projector"]);
     expect_between(
         file,

@@ -208,6 +208,11 @@ pub const ALL: &[Setting] = &[
     ),
     for_services(NOTIFIER, names::WORKSPACE, "The workspace of that project"),
     for_services(
+        NOTIFIER,
+        names::NOTIFIER_STATE,
+        "File in which to remember the applied destinations, so that they outlast a restart while the copy has other edits",
+    ),
+    for_services(
         &[Service::Intake, Service::Projector, Service::Notifier],
         names::CONSOLE_URL,
         "The public URL, such as `https://control-plane.example.com`",

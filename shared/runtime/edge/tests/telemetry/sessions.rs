@@ -1,17 +1,12 @@
 //! Browser sessions: what the cookie contains, and which requests it can authenticate.
 
-use std::time::Duration;
-
 use auth::{
     cookie,
     seal::{Purpose, Seal},
     secret::Secret,
 };
-use axum::{
-    body::{Body, to_bytes},
-    http::{HeaderMap, HeaderName, HeaderValue, Method, Request},
-};
-use edge::session::{codes::Codes, csrf};
+use axum::http::{HeaderMap, HeaderName, HeaderValue, Method};
+use edge::session::csrf;
 
 const TOKEN: &str = "0123456789abcdef0123456789abcdef";
 
@@ -202,47 +197,4 @@ fn writes_from_other_sites_are_rejected() {
 fn a_bearer_token_needs_no_csrf_protection() {
     let token = ("authorization", "Bearer token");
     check_post(&[token, ("sec-fetch-site", "cross-site")], true);
-}
-
-async fn redeemed(codes: &Codes, body: &str) -> Result<String, u16> {
-    let request = Request::post("/session").header("content-type", "application/json");
-    let request = request.body(Body::from(body.to_owned())).unwrap();
-    let (request, _) = codes
-        .redeem(request)
-        .await
-        .map_err(|refused| refused.problem().status)?;
-    let length = request.headers()["content-length"].to_str().unwrap();
-    let length: usize = length.parse().unwrap();
-    let body = to_bytes(request.into_body(), usize::MAX).await.unwrap();
-    assert_eq!(body.len(), length);
-    Ok(String::from_utf8(body.into()).unwrap())
-}
-
-#[tokio::test(start_paused = true)]
-async fn a_code_signs_in_once() {
-    let codes = Codes::default();
-    codes.add("one", TOKEN);
-    codes.add("other", "another token");
-    assert_eq!(redeemed(&codes, r#"{"code":"wrong"}"#).await, Err(401));
-    let wanted = format!(r#"{{"token":"{TOKEN}"}}"#);
-    assert_eq!(redeemed(&codes, r#"{"code":"one"}"#).await, Ok(wanted));
-    assert_eq!(redeemed(&codes, r#"{"code":"one"}"#).await, Err(401));
-
-    tokio::time::advance(Duration::from_mins(10)).await;
-    assert_eq!(redeemed(&codes, r#"{"code":"other"}"#).await, Err(401));
-}
-
-#[tokio::test]
-async fn a_token_is_passed_through_unchanged() {
-    let codes = Codes::default();
-    for body in [
-        r#"{"token":"mine"}"#,
-        r#"{"code":1}"#,
-        r#"{"code":"one","token":"mine"}"#,
-    ] {
-        assert_eq!(redeemed(&codes, body).await.as_deref(), Ok(body));
-    }
-    assert_eq!(redeemed(&codes, "[]").await, Err(400));
-    let long = format!(r#"{{"token":"{}"}}"#, "x".repeat(70_000));
-    assert_eq!(redeemed(&codes, &long).await, Err(413));
 }

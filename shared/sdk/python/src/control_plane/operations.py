@@ -2464,6 +2464,16 @@ class HealthGetInput(TypedDict):
     # The minimum log position that the response must reflect.
     atLeast: NotRequired[str]
 
+BackupState = Literal["current", "off", "starting", "failing"]
+
+
+class BackupReport(TypedDict):
+    """How a projector's continuous backup is doing."""
+
+    # For how long the current shipment has been trying.
+    lagSeconds: int
+    state: BackupState
+
 ToolState = Literal["starting", "running", "standby", "differs", "failed", "not_installed"]
 
 
@@ -2476,6 +2486,8 @@ class ToolStatus(TypedDict):
 class ReplicaStatus(TypedDict):
     """What one replica of a service reports about itself."""
 
+    # Set only for a projector.
+    backup: NotRequired[BackupReport]
     # A fingerprint of the secrets of each running channel. It is keyed with the session key.
     channelSecrets: NotRequired[dict[str, str]]
     # The applied channels. Set only for a gateway that has a copy of this workspace's project.

@@ -1,21 +1,24 @@
 //! The gateway of `up`, which serves commands and queries at a single address.
 
 mod connections;
+mod sign_in_links;
 
-use std::{convert::Infallible, net::SocketAddr};
+use std::{convert::Infallible, net::SocketAddr, sync::Arc};
 
-use axum::{
-    Json, Router, body::Body, extract::Request, http::HeaderMap, response::Response, routing::post,
-};
-use edge::{http::mcp::address::Address, session::codes::Codes};
-use gateway::{proxy, upstreams::Upstreams};
+use axum::{Json, Router, body::Body, extract::Request, http::HeaderMap, response::Response};
+use edge::http::mcp::address::Address;
+use gateway::{proxy, session_key::SessionKey, sign_in_links::SignInLinks, upstreams::Upstreams};
 use mcp::{authorization::Authorization, http::McpEndpoint};
 use reqwest::{Client, Method, StatusCode};
 use serde_json::{Value, json};
+use shared_state::Store;
 use tokio::{net::TcpListener, sync::mpsc};
 use tokio_util::sync::CancellationToken;
 
-use crate::{mock::listen, world::World};
+use crate::{
+    mock::listen,
+    world::{World, directory},
+};
 
 pub fn client() -> Client {
     // Fails harmlessly if another test has already installed the provider.
@@ -33,7 +36,7 @@ async fn a_feed_outlasts_the_errors_of_an_ingress() {
         (StatusCode::GATEWAY_TIMEOUT, String::new()),
         (StatusCode::OK, format!("data: {event}\n\n")),
     ];
-    let responses = std::sync::Arc::new(std::sync::Mutex::new(responses.into_iter()));
+    let responses = Arc::new(std::sync::Mutex::new(responses.into_iter()));
     let routes = Router::new().fallback(async move || responses.lock().unwrap().next().unwrap());
     let url = format!("http://{}", listen(routes).await);
     let api = client::api::TokenClient::new(client(), url.clone(), url);
@@ -62,8 +65,8 @@ async fn service(name: &'static str) -> SocketAddr {
     listen(routes).await
 }
 
-/// Starts a gateway and returns its URL and its sign-in codes.
-async fn gateway(intake: SocketAddr, projector: SocketAddr) -> (String, Codes) {
+/// Starts a gateway and returns its URL and its shared state.
+async fn gateway(intake: SocketAddr, projector: SocketAddr) -> (String, Store) {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let url = format!("http://{}", listener.local_addr().unwrap());
     let behind = Upstreams { intake, projector };
@@ -72,19 +75,21 @@ async fn gateway(intake: SocketAddr, projector: SocketAddr) -> (String, Codes) {
     let agents = McpEndpoint::new(Authorization::new(
         behind.token_client().unwrap(),
         Address::new("http://127.0.0.1", None).unwrap(),
-        std::sync::Arc::new(auth::identity::mcp::AuthorizationServers::default()),
+        Arc::new(auth::identity::mcp::AuthorizationServers::default()),
     ));
-    let (codes, stop) = (Codes::default(), CancellationToken::new());
-    let serving = proxy::serve(
-        codes.clone(),
-        listener,
-        None,
-        behind,
-        agents.routes(stop.clone()),
-        stop,
-    );
-    tokio::spawn(serving);
-    (url, codes)
+    let files = directory();
+    let key = files.path().join("sessions.key");
+    std::fs::write(&key, "1".repeat(64)).unwrap();
+    let key = Arc::new(SessionKey::read(&key).unwrap());
+    let store = Store::in_directory(files.path().join("state"), key);
+    let links = SignInLinks::new(store.clone(), behind.token_client().unwrap());
+    let stop = CancellationToken::new();
+    let routes = agents.routes(stop.clone()).merge(links.clone().routes());
+    tokio::spawn(async move {
+        let _files = files;
+        proxy::serve(links, listener, None, behind, routes, stop).await;
+    });
+    (url, store)
 }
 
 async fn nowhere() -> SocketAddr {
@@ -140,39 +145,20 @@ async fn each_request_is_routed_to_the_right_service() {
     }
 }
 
-/// Signs in like a browser that follows a sign-in link.
-async fn follow(link: &str) -> StatusCode {
-    let (page, code) = link.split_once("/sign-in#code=").unwrap();
-    let request = client().post(format!("{page}/session"));
-    let answer = request.json(&json!({ "code": code })).send().await;
-    answer.unwrap().status()
-}
-
 #[tokio::test]
-async fn a_sign_in_link_works_once_and_for_its_own_user() {
-    let routes = Router::new().route(
-        "/session",
-        post(async |body: String| {
-            assert_eq!(body, r#"{"token":"the token of the user"}"#);
-            StatusCode::NO_CONTENT
-        }),
-    );
-    let (url, codes) = gateway(nowhere().await, listen(routes).await).await;
-    let link = proxy::sign_in_link(&codes, &url, "the token of the user");
-    let other = proxy::sign_in_link(&codes, &url, "the token of the user");
-    assert_eq!(follow(&link).await, StatusCode::NO_CONTENT);
-    assert_eq!(follow(&link).await, StatusCode::UNAUTHORIZED);
-    assert_eq!(follow(&other).await, StatusCode::NO_CONTENT);
-}
-
-#[tokio::test]
-async fn a_sign_in_link_stays_valid_after_a_failed_attempt() {
-    let gone = listen(Router::new().fallback(async || StatusCode::SERVICE_UNAVAILABLE)).await;
-    let (url, codes) = gateway(gone, gone).await;
-    let link = proxy::sign_in_link(&codes, &url, "token");
-    for _ in 0..2 {
-        assert_eq!(follow(&link).await, StatusCode::SERVICE_UNAVAILABLE);
-    }
+async fn an_error_page_of_a_proxy_means_that_the_control_plane_is_unreachable() {
+    let proxy =
+        crate::mock::ThreadServer::start(Router::new().fallback(async || StatusCode::BAD_GATEWAY));
+    let files = directory();
+    let context = json!({
+        "url": format!("http://{}", proxy.address), "natsUrl": "", "workspace": "demo", "streams": 1,
+        "identities": { "submitter": { "id": "submitter", "token": "token" } },
+    });
+    let file = files.path().join("context.json");
+    std::fs::write(&file, context.to_string()).unwrap();
+    crate::world::type_in(&["--context", file.to_str().unwrap(), "execution", "list"])
+        .exits(3)
+        .stderr_has("its proxy cannot reach the service");
 }
 
 #[tokio::test]
@@ -233,7 +219,7 @@ async fn a_feed_is_streamed_without_buffering() {
         Some((Ok::<_, Infallible>(piece), pieces))
     });
     let body = std::sync::Mutex::new(Some(Body::from_stream(stream)));
-    let body = std::sync::Arc::new(body);
+    let body = Arc::new(body);
     let routes =
         Router::new().fallback(async move || Response::new(body.lock().unwrap().take().unwrap()));
     let (url, _) = gateway(nowhere().await, listen(routes).await).await;

@@ -272,7 +272,15 @@ async fn notifications_schedules_and_people_follow_the_file() {
         .stdout_has("no calls");
 
     shop.write("");
+    requested_edit(&world).await;
+    world.stop().await;
+    world.again_with(&["--project", &shop.file()]).await;
     let id = &requested_edit(&world).await;
+    // The applied destination outlasts an edit that is not confirmed, and a restart.
+    world.type_in(&["notice", "test", "chat"]).exits(0);
+    world
+        .type_in(&["doctor"])
+        .stdout_has("an edit of the project file is incomplete");
     assert_ne!(
         world.type_in(&["--as", "ann", "approve", id, "--yes"]).code,
         0,

@@ -106,7 +106,6 @@ async fn serve_project(
         file: project.source.path.clone(),
         login: connection.login(global)?,
         state: None,
-        connections: None,
         scope: Scope::Bridges,
         withholds_aws: false,
     };

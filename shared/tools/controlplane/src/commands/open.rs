@@ -30,8 +30,7 @@ pub async fn run(global: &GlobalArgs) -> Result<(), Failure> {
                 identity.id
             ),
         ),
-        // Only `up` issues links.
-        Err(failure) if matches!(failure.status(), Some(404 | 405)) => {
+        Err(failure) if failure.lacks_gateway() => {
             (context.url.clone(), "sign in there".to_owned())
         }
         Err(failure) => return Err(failure),

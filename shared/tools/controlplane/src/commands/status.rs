@@ -154,7 +154,10 @@ async fn print_report(global: &GlobalArgs) -> Result<(), Failure> {
         services: services::findings(api).await.unwrap_or_else(|it| vec![it]),
         channels: channels::findings(api, &global.context()?).await,
         notifications,
-        backup: backup::summary(&global.context()?).await,
+        backup: match backup::summary(&global.context()?).await {
+            None => backup::reported(api).await,
+            summary => summary,
+        },
         trial: policy.map(|it| it.bundle.trial),
         holds: query(api, OperationName::HoldList, json!({})).await?,
         approvals: query(

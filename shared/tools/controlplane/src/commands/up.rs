@@ -10,7 +10,7 @@ use local::up::{
     LocalControlPlane,
     args::Args,
     child::Children,
-    connections::Connections,
+    connections,
     directory::Directory,
     identities::MCP_CLIENT,
     project::{Reloader, Startup},
@@ -44,7 +44,6 @@ pub async fn run(mut args: Args, global: &GlobalArgs) -> Result<(), Failure> {
         .run_until_stopped(Box::pin(Startup::check(&args, screen)))
         .await?;
     let directory = Directory::open(&args.data)?;
-    startup.prepare(&directory)?;
     let mut children = Children::new(screen, stop.force_token());
     let result = async {
         let plane = stop
@@ -52,7 +51,6 @@ pub async fn run(mut args: Args, global: &GlobalArgs) -> Result<(), Failure> {
             .await?;
         let runner = LocalRunner::new(&directory, &args, &plane, &children);
         let mut reloader = Reloader::new(&startup, &directory, &plane, &runner, screen)?;
-        let mut connections = Connections::new(&directory, &plane, &runner, screen)?;
         let reader = ops::log::reader_options(&plane.context)?;
         let serving = async {
             let plan = Box::pin(reloader.start(startup)).await;
@@ -76,10 +74,9 @@ pub async fn run(mut args: Args, global: &GlobalArgs) -> Result<(), Failure> {
             () = stop.wait() => Ok(()),
             never = Box::pin(serving) => match never {},
             fenced = Box::pin(until_fenced(&reader, &children)) => Err(fenced),
-            never = Box::pin(connections.run()) => match never {},
+            never = Box::pin(connections::follow(&directory, &plane, &runner, screen)) => match never {},
         };
         reloader.stop();
-        drop(connections);
         runner.stop().await;
         result
     }

@@ -1,4 +1,4 @@
-//! This host's copy of the project: the only source of commands, addresses and credentials.
+//! This host's copy of the project: the only source of its commands, addresses and credentials.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -20,7 +20,7 @@ use project::{
 };
 use tokio::task::spawn_blocking;
 
-use super::{Scope, Settings, connections::Connections};
+use super::{Scope, Settings};
 use crate::{skill_project::process::entry_point, up::project::watch::Watch};
 
 const UPDATE: &str = "update this host's copy, or apply it";
@@ -30,7 +30,6 @@ pub(super) struct ProjectCopy {
     watch: Watch,
     /// Absent if the file is missing or invalid.
     loaded: Option<Loaded>,
-    pub connections: Connections,
     /// Counts the times that the files were read.
     generation: u64,
     scope: Scope,
@@ -50,6 +49,8 @@ pub(super) struct Match {
     pub server: Server,
     /// For functions, the digest that their code must have.
     pub code: Option<String>,
+    /// Whether it was connected in the console.
+    pub is_connection: bool,
 }
 
 impl ProjectCopy {
@@ -64,14 +65,11 @@ impl ProjectCopy {
             file: settings.file.clone(),
             watch: Watch::new(&settings.file),
             loaded: None,
-            connections: Connections::new(settings.connections.clone()),
             generation: 0,
             scope: settings.scope,
             state: settings.state.clone(),
             remembered: remembered.unwrap_or_default(),
         };
-        copy.watch
-            .set_referenced(Vec::from_iter(settings.connections.clone()));
         copy.load().await;
         copy
     }
@@ -96,7 +94,6 @@ impl ProjectCopy {
         self.watch.mark_seen();
         self.generation += 1;
         self.loaded = None;
-        self.connections.load();
         let file = self.file.clone();
         let project =
             match spawn_blocking(move || Project::load(&file).map_err(|it| it.chain())).await {
@@ -107,7 +104,6 @@ impl ProjectCopy {
         // Each file is watched before it is read, so that no edit is missed.
         let mut paths = project.referenced_paths();
         paths.extend(project.tool_secret_files());
-        paths.extend(self.connections.file.clone());
         let functions = project.function_directories().into_values();
         paths.extend(functions.map(|it| it.join(FUNCTIONS_MANIFEST)));
         self.watch.set_referenced(paths);
@@ -152,9 +148,6 @@ impl ProjectCopy {
 
     /// Returns the server of the applied version, or why this copy does not have it.
     pub fn find(&self, name: &SkillKey, applied: &RecordedTool) -> Result<Match, ToolStatus> {
-        if let Some(server) = self.connections.find(name, applied).cloned() {
-            return Ok(Match { server, code: None });
-        }
         let differs =
             |what: &str| ToolStatus::because(ToolState::Differs, format!("{what}: {UPDATE}"));
         let Some(loaded) = &self.loaded else {
@@ -193,7 +186,11 @@ impl ProjectCopy {
                 .first()
                 .map(|it| it.artifact.digest.clone()),
         };
-        Ok(Match { server, code })
+        Ok(Match {
+            server,
+            code,
+            is_connection: false,
+        })
     }
 
     /// Returns a version that calls are still planned for, because an interrupted `apply` has not installed the new one.
@@ -240,6 +237,7 @@ impl ProjectCopy {
         Some(Match {
             server: server.clone(),
             code,
+            is_connection: false,
         })
     }
 

@@ -13,6 +13,7 @@ use tokio::{task::JoinSet, time::Instant};
 use tokio_util::sync::CancellationToken;
 
 use super::{
+    connections::Connections,
     copy::{Match, ProjectCopy},
     serving::{Serving, Shared},
 };
@@ -49,7 +50,12 @@ impl Tools {
         }
     }
 
-    pub async fn reconcile(&mut self, applied: &Applied, copy: &ProjectCopy) {
+    pub async fn reconcile(
+        &mut self,
+        applied: &Applied,
+        copy: &ProjectCopy,
+        connections: &Connections,
+    ) {
         while self.tasks.try_join_next().is_some() {}
         // Dropping what is left stops it.
         let mut earlier = std::mem::take(&mut self.by_name);
@@ -60,17 +66,19 @@ impl Tools {
             let tool = match earlier.remove(name) {
                 Some(tool) if tool.is_current(wanted, copy) => tool,
                 tool => {
-                    self.decide(name, wanted, tool.and_then(|it| it.serving), copy)
-                        .await
+                    let previous = tool.and_then(|it| it.serving);
+                    self.decide(name, wanted, previous, copy, connections).await
                 }
             };
             self.by_name.insert(name.clone(), tool);
         }
     }
 
+    /// Returns the running servers of the project.
     pub fn servers(&self) -> BTreeMap<SkillKey, Server> {
         let running = self.by_name.iter().filter_map(|(name, tool)| {
-            Some((name.clone(), tool.serving.as_ref()?.source.server.clone()))
+            let source = &tool.serving.as_ref()?.source;
+            (!source.is_connection).then(|| (name.clone(), source.server.clone()))
         });
         running.collect()
     }
@@ -81,6 +89,7 @@ impl Tools {
         applied: &AppliedTool,
         previous: Option<Serving>,
         copy: &ProjectCopy,
+        connections: &Connections,
     ) -> Tool {
         let recorded = &applied.recorded;
         // Until `apply` has installed the new version, calls are still planned for the old one.
@@ -95,7 +104,13 @@ impl Tools {
         let mut obstacle = None;
         let mut source = None;
         let mut version = recorded.version.clone();
-        if applied.installed.contains(&recorded.version) {
+        if let Some(server) = connections.find(name, recorded) {
+            source = Some(Match {
+                server,
+                code: None,
+                is_connection: true,
+            });
+        } else if applied.installed.contains(&recorded.version) {
             match copy.find(name, recorded) {
                 Ok(found) => source = Some(found),
                 Err(status) => {

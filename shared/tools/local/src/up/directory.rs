@@ -270,7 +270,7 @@ impl Directory {
         self.root.join(PROJECT).join("servers.json")
     }
 
-    /// Returns the path of the destinations file that is generated from the project.
+    /// Returns the path of the project's destinations, as they were last applied.
     pub(super) fn project_notices(&self) -> PathBuf {
         self.root.join(PROJECT).join("notices.json")
     }
@@ -289,7 +289,7 @@ impl Directory {
         make_private(&self.root.join(PROJECT))
     }
 
-    /// Returns the directory of the tools that were connected in the console, and of their credentials.
+    /// Returns the directory with a copy of the console's connections, including their credentials.
     pub(super) fn connections(&self) -> PathBuf {
         self.root.join(CONNECTIONS)
     }

@@ -2,18 +2,17 @@
 
 use std::{path::PathBuf, sync::Arc};
 
-use axum::Router;
+use bridge::{connected::Connections, store::Store};
 use client::{context::Context, failure::Failure};
-use edge::{
-    http::{mcp::address::Address, tls::Tls},
-    session::codes::Codes,
+use edge::http::{mcp::address::Address, tls::Tls};
+use gateway::{
+    connections, proxy, session_key::SessionKey, sign_in_links::SignInLinks, upstreams::Upstreams,
 };
-use gateway::{proxy, session_key::SessionKey, upstreams::Upstreams};
 use ops::users::{GATEWAY, Passwords};
 use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
 
-use super::{child::Children, directory::Directory};
+use super::{child::Children, connections::restore, directory::Directory};
 use crate::{
     gateway_replica::{Handle, ProjectFiles, Replica, Settings, Storage},
     worker_login::WorkerLogin,
@@ -24,25 +23,44 @@ pub(super) struct Front {
     pub tls: Option<Arc<Tls>>,
     pub address: Address,
     pub project: PathBuf,
-    /// The routes in addition to the replica's.
-    pub routes: Router,
+    pub allows_private_tools: bool,
     pub upstreams: Upstreams,
 }
 
+pub(super) struct Running {
+    pub handle: Handle,
+    pub links: SignInLinks,
+    /// Absent if the gateway cannot host any.
+    pub connections: Option<Connections>,
+}
+
 impl Front {
-    /// Also returns the store of the sign-in links' codes.
     pub async fn start(
         self,
         directory: &Directory,
         context: &Context,
         passwords: Option<&Passwords>,
         children: &mut Children,
-    ) -> Result<(Handle, Codes), Failure> {
+    ) -> Result<Running, Failure> {
         let (login, store) = login(directory, context, passwords);
         directory.create_project()?;
+        let worker = login.connect().await?;
+        let key = match store {
+            Storage::Broker => Store::from_environment().key(),
+            Storage::Directory(_) => None,
+        };
+        let mut connections =
+            key.map(|key| Connections::writable(&worker, context.workspace.as_str(), key));
+        if let Err(error) = Box::pin(restore(directory, connections.as_ref())).await {
+            let text =
+                format!("the tools that were connected in the console do not run: {error:#}");
+            children.screen().note("warning", &text);
+            // A change would overwrite their only copy.
+            connections = None;
+        }
         let settings = Settings {
             key: Arc::new(SessionKey::read(&directory.session_key())?),
-            worker: login.connect().await?,
+            worker,
             store,
             api: self.upstreams.token_client()?,
             address: self.address,
@@ -54,19 +72,28 @@ impl Front {
                 state: Some(directory.project_channels()),
                 earlier_positions: directory.channel_positions(),
             }),
+            connections: connections.clone().map(|store| connections::Settings {
+                store,
+                workspace: context.workspace.clone(),
+                publisher_key: Some(directory.development_key()),
+                allows_private: self.allows_private_tools,
+            }),
         };
         let replica = Box::pin(Replica::open(settings, children.screen())).await?;
         replica
             .oauth
             .import_sign_ins(&directory.client_sign_ins())
             .await?;
-        let handle = replica.handle.clone();
-        let codes = Codes::default();
+        let running = Running {
+            handle: replica.handle.clone(),
+            links: replica.links.clone(),
+            connections,
+        };
         // The channels use the API while they post their last replies.
         let has_stopped = CancellationToken::new();
-        let routes = replica.routes(has_stopped.clone()).merge(self.routes);
+        let routes = replica.routes(has_stopped.clone());
         let proxy = proxy::serve(
-            codes.clone(),
+            replica.links.clone(),
             self.listener,
             self.tls,
             self.upstreams,
@@ -80,7 +107,7 @@ impl Front {
             };
             tokio::join!(Box::pin(proxy), following);
         });
-        Ok((handle, codes))
+        Ok(running)
     }
 }
 

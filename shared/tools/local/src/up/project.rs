@@ -35,7 +35,6 @@ use contracts::{
     position::{Positions, StreamId},
     registry::Role,
 };
-use gateway::connections::Endpoint;
 use project::{
     FILE_NAME,
     apply::Applier,
@@ -55,7 +54,10 @@ use self::{
     status::{State, Status},
     watch::Watch,
 };
-use super::{Args, LocalControlPlane, directory::Directory, identities, runner::LocalRunner};
+use super::{
+    Args, LocalControlPlane, directory::Directory, identities, runner::LocalRunner,
+    services::Notifier,
+};
 use crate::gateway_replica::Handle;
 
 const TOPIC: &str = "project";
@@ -125,14 +127,6 @@ impl Startup {
             watch,
         })
     }
-
-    /// Creates the destinations file of the notifier, which `up` starts only if there is one.
-    pub fn prepare(&self, directory: &Directory) -> Result<(), Failure> {
-        if self.file.exists() && !directory.project_notices().exists() {
-            prepared::save_destinations(directory, &prepared::no_destinations())?;
-        }
-        Ok(())
-    }
 }
 
 pub(super) fn selected_file(args: &Args) -> PathBuf {
@@ -153,9 +147,8 @@ pub struct Reloader<'a> {
     confirmations: Confirmations,
     runner: &'a LocalRunner<'a>,
     gateway: Handle,
-    connections: Endpoint,
     watch: Watch,
-    notifier: super::Notifier,
+    notifier: Notifier,
     /// The log position of the last change, which the next comparison must include.
     position: Option<Positions>,
     /// When to reload even if nothing has been edited.
@@ -187,9 +180,8 @@ impl<'a> Reloader<'a> {
             confirmations: Confirmations::new(api(Role::Submitter)?, api(Role::Approver)?, screen),
             runner,
             gateway: plane.gateway.clone(),
-            connections: plane.connections.clone(),
             watch: startup.watch.clone(),
-            notifier: plane.notifier,
+            notifier: plane.notifier.clone(),
             position: None,
             reload_after: None,
             is_restricted: false,
@@ -445,7 +437,7 @@ impl<'a> Reloader<'a> {
         Prepared::new(
             project,
             workspace,
-            self.notifier == super::Notifier::Configured,
+            matches!(self.notifier, Notifier::Configured(_)),
         )
     }
 
@@ -502,14 +494,12 @@ impl<'a> Reloader<'a> {
         for warning in prepared.plan.warnings.iter().chain(&sign_ins) {
             self.screen.note("warning", warning);
         }
-        if self.notifier == super::Notifier::Absent && !project.file.notifications.is_empty() {
+        if matches!(self.notifier, Notifier::Absent) && !project.file.notifications.is_empty() {
             self.screen.note(
                 "warning",
                 "notifications are sent only after a restart of `up`",
             );
         }
-        let destinations = prepared::destinations(project, &self.admin.workspace)?;
-        prepared::save_destinations(self.directory, &destinations)?;
         if !prepared.servers.is_empty() {
             // It starts while the tools are installed.
             self.runner.start()?;
@@ -528,10 +518,6 @@ impl<'a> Reloader<'a> {
             position: &mut self.position,
         };
         applier.run().await?;
-        // A tool in the file replaces a connection with the same name.
-        self.connections
-            .release(prepared.servers.keys().cloned().collect())
-            .await;
         self.run_applied().await;
         Ok(())
     }

@@ -26,7 +26,6 @@ use crate::{
         Args, LocalControlPlane,
         bridges::RunningBridge,
         child::{ChildSpec, Children, current_executable},
-        connections,
         directory::Directory,
         project::{applied::Applied, selected_file},
         readiness::ReadinessCheck,
@@ -82,7 +81,6 @@ impl<'a> LocalRunner<'a> {
         let program = current_executable()?;
         let file = self.file.clone();
         let state = self.directory.project_servers();
-        let connections = connections::servers_file(self.directory.root());
         let login = self.login.clone();
         let withholds_aws = self.withholds_aws;
         let mut spec = ChildSpec::new(
@@ -97,7 +95,6 @@ impl<'a> LocalRunner<'a> {
                     .arg(&file)
                     .arg("--state")
                     .arg(&state);
-                command.arg("--connections").arg(&connections);
                 command.args(withholds_aws.then_some("--withhold-aws"));
                 login.pass_to(&mut command);
                 command
@@ -133,29 +130,22 @@ impl<'a> LocalRunner<'a> {
         for bridge in self.bridges.iter().filter(is_replaced) {
             bridge.stop.cancel();
         }
-        if !names.is_empty() {
-            self.run(sequence, &[]).await;
-        } else if !self.group().is_empty() {
-            self.settle(sequence, &[]).await;
+        if !names.is_empty()
+            && let Err(failure) = self.start()
+        {
+            return self.screen.failure(&failure);
+        }
+        if !self.group().is_empty() {
+            self.settle(sequence).await;
         }
     }
 
-    /// Starts the runner, and waits for its tools, including these connections.
-    pub(super) async fn run(&self, sequence: u64, connections: &[SkillKey]) {
-        match self.start() {
-            Ok(()) => self.settle(sequence, connections).await,
-            Err(failure) => self.screen.failure(&failure),
-        }
-    }
-
-    /// Waits until the runner knows the catalog up to `sequence` and the connections, and no tool is starting.
-    async fn settle(&self, sequence: u64, connections: &[SkillKey]) {
+    /// Waits until the runner knows the catalog up to `sequence`, and no tool is starting.
+    async fn settle(&self, sequence: u64) {
         let is_settled = |report: &Report| {
             let tools = &report.status.tools;
             let is_current = report.problem.is_some() || report.sequence >= Some(sequence);
-            is_current
-                && connections.iter().all(|it| tools.contains_key(it))
-                && tools.values().all(|it| it.state != ToolState::Starting)
+            is_current && tools.values().all(|it| it.state != ToolState::Starting)
         };
         let mut reports = self.report.subscribe();
         let settled = reports.wait_for(|it| it.as_ref().is_some_and(is_settled));

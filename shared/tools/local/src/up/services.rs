@@ -11,7 +11,7 @@ use std::{
 use anyhow::Context as _;
 use client::{api, context::NatsTls, failure::Failure};
 use contracts::event::Service;
-use edge::config::{Checkpoints, archive, names};
+use edge::config::{Checkpoints, ProjectLocation, archive, names};
 use gateway::upstreams::Upstreams;
 use journal::layout::StreamCount;
 use ops::{install::DurabilityLevel, users::Passwords};
@@ -19,10 +19,12 @@ use serde_json::{Value, json};
 use tokio::process::Command;
 
 use super::{
+    Args,
     addresses::ANY_ADDRESS,
     child::{ChildSpec, Children, current_executable},
-    directory::Directory,
+    directory::{Directory, Settings},
     erasure_runs::ProjectorLink,
+    project,
     readiness::ReadinessCheck,
 };
 
@@ -36,13 +38,40 @@ pub struct ServiceSettings<'a> {
     pub passwords: Option<&'a Passwords>,
     /// True if principals have their own broker users.
     pub has_principal_users: bool,
-    /// The notification destinations file. If absent, no notifier is started.
-    pub notices: Option<&'a Path>,
+    pub notifier: &'a Notifier,
     pub slack: Option<&'a Path>,
     pub console_url: &'a str,
     pub extra_instances: u8,
     pub erase_at: Option<&'a str>,
     pub erasure: &'a ProjectorLink,
+}
+
+/// Where the notifier's destinations come from.
+#[derive(Debug, Clone)]
+pub enum Notifier {
+    /// No notifier is started.
+    Absent,
+    Project(ProjectLocation),
+    /// The file of `--notices`.
+    Configured(PathBuf),
+}
+
+impl Notifier {
+    pub(super) fn select(directory: &Directory, settings: &Settings, args: &Args) -> Self {
+        if let Some(file) = &settings.notices {
+            return Self::Configured(file.clone());
+        }
+        let file = project::absolute(&project::selected_file(args));
+        let state = directory.project_notices();
+        if !file.exists() && !state.exists() {
+            return Self::Absent;
+        }
+        Self::Project(ProjectLocation {
+            file,
+            workspace: settings.workspace.clone(),
+            state: Some(state),
+        })
+    }
 }
 
 /// The addresses of the services.
@@ -87,7 +116,10 @@ pub async fn start(
 ) -> Result<ServiceAddresses, Failure> {
     let http = api::client()?;
     let program = current_executable()?;
-    let is_wanted = |service: &Service| *service != Service::Notifier || settings.notices.is_some();
+    settings.directory.create_project()?;
+    let is_wanted = |service: &Service| {
+        *service != Service::Notifier || !matches!(settings.notifier, Notifier::Absent)
+    };
     let services = Service::ALL.into_iter().filter(is_wanted);
     let numbers = 1..=settings.extra_instances + 1;
     let instances: Vec<_> = numbers
@@ -171,8 +203,8 @@ fn child_spec(
                 .env_remove(names::TLS_KEY_FILE)
                 .env_remove(names::TLS_CLIENT_CA_FILE)
                 .env_remove(names::SLACK_FILE)
-                // The notifier gets the confirmed destinations, instead of the file that is being edited.
                 .env_remove(names::PROJECT)
+                .env_remove(names::NOTICES_FILE)
                 .env(names::LISTEN, listen)
                 .env(names::ADDRESS_FILE, &address_file)
                 .envs(env.iter().map(|(name, value)| (*name, value)));
@@ -232,9 +264,15 @@ fn environment(settings: &ServiceSettings<'_>, instance: Instance) -> Vec<(&'sta
             env.push((names::REPORTS, "stdout".to_owned()));
             env.extend(settings.erase_at.map(|it| (names::ERASE_AT, it.to_owned())));
         }
-        Service::Notifier => {
-            files.push((names::NOTICES_FILE, settings.notices.map(Path::to_owned)));
-        }
+        Service::Notifier => match settings.notifier.clone() {
+            Notifier::Absent => {}
+            Notifier::Project(location) => {
+                files.push((names::PROJECT, Some(location.file)));
+                files.push((names::NOTIFIER_STATE, location.state));
+                env.push((names::WORKSPACE, location.workspace.to_string()));
+            }
+            Notifier::Configured(file) => files.push((names::NOTICES_FILE, Some(file))),
+        },
         Service::Planner | Service::Verifier | Service::Executor => {}
     }
     for (name, file) in files {

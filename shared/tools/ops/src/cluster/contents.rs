@@ -8,8 +8,8 @@ use client::{
     context::PROJECT_FILE,
     failure::{Failure, format_findings},
 };
-use contracts::event::Service;
 use contracts::registry::deployment::{GATEWAY_PORT, INTAKE_PORT, PROJECTOR_PORT};
+use contracts::{event::Service, shared_state::CREDENTIALS_KEY_VARIABLE};
 use edge::config::{archive, names};
 use host::clock::{Ambient as _, System};
 use journal::{
@@ -318,6 +318,13 @@ impl<'a> Contents<'a> {
         let mut lines = self.listener(bundle, GATEWAY_PORT);
         let variables = self.project_variables()?.into_iter();
         lines.extend(variables.map(|it| format!("Environment={it}")));
+        // The console's connections need runners.
+        if self.definition.project.is_some() {
+            lines.extend([
+                format!("Environment={CREDENTIALS_KEY_VARIABLE}=%d/credentials"),
+                format!("LoadCredential=credentials:{CREDENTIALS_KEY}"),
+            ]);
+        }
         add_drop_in(bundle, GATEWAY, &lines);
         if !bundle.files.contains_key(GATEWAY_SETTINGS) {
             bundle.add(GATEWAY_SETTINGS, Readers::Everyone, generated(&[]));

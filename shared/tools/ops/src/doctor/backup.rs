@@ -1,13 +1,17 @@
 //! Checks that the log has a storage, and that the continuous backup in it is current.
 
 use std::{
+    iter::once,
     os::unix::fs::MetadataExt as _,
     path::{Path, PathBuf},
     time::Duration,
 };
 
-use client::{context::Context, failure::Failure};
-use contracts::wording::count;
+use client::{api::Api, context::Context, failure::Failure};
+use contracts::{
+    operations::health::{BackupState, ReplicaStatus},
+    wording::{count, sanitize_text},
+};
 use journal::{
     Connection as _, format_error_chain,
     generation::{Binding, Location, StorageError},
@@ -16,7 +20,7 @@ use journal::{
 };
 use tokio::time::{Instant, sleep, timeout};
 
-use super::{broker::Broker, finding::Finding, setup::Setup};
+use super::{broker::Broker, finding::Finding, services, setup::Setup};
 
 /// Thirty missed shipments.
 const LAG_MS_MAX: u64 = 60_000;
@@ -28,6 +32,9 @@ const STORAGE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// How long the broker and the storage can delay a [`summary`].
 const SUMMARY_TIMEOUT: Duration = Duration::from_secs(3);
+
+const CHECK_PROJECTOR: &str =
+    "check the projector's log; it needs the archiver's password and write access to the storage";
 
 /// The store of the Debian package's broker.
 const PACKAGED_STORE: &str = "/var/lib/nats";
@@ -45,8 +52,12 @@ pub enum Backup {
 
 pub async fn check(setup: &Setup, broker: &Broker) -> Result<Vec<Finding>, Failure> {
     let Some(info) = broker.info() else {
-        let text = "the backup was not checked, because that needs access to the broker";
-        return Ok(vec![Finding::unknown(text)]);
+        let reported = match setup.api("admin") {
+            Some(api) => reported(&api).await,
+            None => None,
+        };
+        let text = "the backup's files were not checked, because that needs access to the broker";
+        return Ok(once(Finding::unknown(text)).chain(reported).collect());
     };
     let options = setup
         .broker
@@ -80,6 +91,48 @@ pub async fn check(setup: &Setup, broker: &Broker) -> Result<Vec<Finding>, Failu
     };
     journal.close().await;
     Ok(findings)
+}
+
+/// Returns what the projectors report, which needs only the API.
+pub async fn reported(api: &Api) -> Option<Finding> {
+    evaluate_reports(&services::replicas(api).await)
+}
+
+/// One projector is enough to keep the backup current.
+pub fn evaluate_reports(replicas: &[ReplicaStatus]) -> Option<Finding> {
+    let reports = replicas.iter();
+    let reports: Vec<_> = reports
+        .filter_map(|it| Some((&it.host, it.backup.as_ref()?)))
+        .collect();
+    let has = |state| reports.iter().any(|it| it.1.state == state);
+    let failing = reports
+        .iter()
+        .filter(|it| it.1.state == BackupState::Failing);
+    Some(match failing.max_by_key(|it| it.1.lag_seconds) {
+        Some((host, _)) if has(BackupState::Current) => Finding::warning(
+            sanitize_text(&format!(
+                "current, but the projector on {host} cannot write the backup"
+            )),
+            CHECK_PROJECTOR,
+        ),
+        Some((_, report)) => Finding::problem(
+            format!(
+                "the backup has failed for {} s, so a restore would lose new work",
+                report.lag_seconds
+            ),
+            CHECK_PROJECTOR,
+        ),
+        None if has(BackupState::Current) => Finding::ok("current, according to the projector"),
+        None if has(BackupState::Starting) => Finding::warning(
+            "the projector has not written the backup since it started",
+            CHECK_PROJECTOR,
+        ),
+        None if has(BackupState::Off) => Finding::warning(
+            "no projector makes a continuous backup",
+            "pass `--storage` to `cluster init`, `install` or `up`, and give the projector the archiver's password",
+        ),
+        None => return None,
+    })
 }
 
 /// Reports the lag in a few words, without verifying any file or waiting for the backup to catch up. Returns `None` if
@@ -167,7 +220,6 @@ async fn inspect(setup: &Setup, journal: &JetStreamJournal, binding: &Binding) -
 }
 
 pub fn evaluate(location: &Location, backup: &Backup) -> Finding {
-    const CHECK_PROJECTOR: &str = "check the projector's log; it needs the archiver's password and write access to the storage";
     match backup {
         Backup::Elsewhere(cause) => Finding::unknown(format!(
             "the storage `{location}` cannot be checked from this machine: {cause}"

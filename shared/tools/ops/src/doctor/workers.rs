@@ -77,7 +77,7 @@ async fn check_skills(setup: &Setup, runners: &[RunnerStatus]) -> Vec<Finding> {
 }
 
 /// Removes the skills that have no worker only because a runner is still starting them, and returns their findings.
-fn take_starting(skills: &mut Skills, runners: &[RunnerStatus]) -> Vec<Finding> {
+pub fn take_starting(skills: &mut Skills, runners: &[RunnerStatus]) -> Vec<Finding> {
     let mut findings = Vec::new();
     for (name, tool) in runners.iter().flat_map(|it| &it.tools) {
         if tool.state == ToolState::Starting && skills.get(name.as_str()) == Some(&Some(false)) {

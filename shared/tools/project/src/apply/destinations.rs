@@ -9,6 +9,7 @@ use contracts::{
 use serde_json::json;
 
 use super::{Applier, Host};
+use crate::notifications::versions;
 
 impl<H: Host> Applier<'_, H> {
     /// The rules are set before the policy, which records the versions that the notifier needs to find their destinations.
@@ -41,7 +42,9 @@ impl<H: Host> Applier<'_, H> {
             .admin
             .call(OperationName::NoticeList, &json!({}))
             .await?;
-        if !listed.destinations.iter().any(is_unknown) {
+        // The notifiers read a changed destination now, before the next edit of their copy replaces it.
+        let has_changed = versions(&self.plan.earlier) != versions(&self.plan.record);
+        if !has_changed && !listed.destinations.iter().any(is_unknown) {
             return Ok(Vec::new());
         }
         let same_rules = json!({ "rules": listed.rules, "basedOn": listed.version });

@@ -5,9 +5,12 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use bridge::file::{BridgeFile, Setting, Tools};
-use client::failure::Failure;
-use contracts::ids::SkillKey;
+use bridge::{connected::exported::Exported, store::Store};
+use client::{api::Api, failure::Failure};
+use contracts::{
+    ids::SkillKey, registry::routing::CONNECTIONS, shared_state::CREDENTIALS_KEY_VARIABLE,
+};
+use serde::Deserialize;
 
 use super::Export;
 use crate::{
@@ -18,60 +21,95 @@ use crate::{
 
 pub struct Connected {
     pub name: SkillKey,
-    pub file: BridgeFile,
-    /// The OpenAPI document of an API. Releases before 0.4.0 and backups do not keep it.
-    pub document: Option<Vec<u8>>,
+    exported: Exported,
+}
+
+impl Connected {
+    /// Returns the connections that the caller may export.
+    pub async fn fetch(api: &Api) -> Result<Vec<Self>, Failure> {
+        #[derive(Deserialize)]
+        struct List {
+            items: Vec<Item>,
+        }
+        #[derive(Deserialize)]
+        struct Item {
+            name: SkillKey,
+        }
+        let mut connected = Vec::new();
+        let list: Option<List> = if_available(api.get(CONNECTIONS).await)?;
+        for Item { name } in list.into_iter().flat_map(|it| it.items) {
+            let exported = if_available(api.get(&format!("{CONNECTIONS}/{name}")).await)?;
+            connected.extend(exported.map(|exported| Self { name, exported }));
+        }
+        Ok(connected)
+    }
+}
+
+/// The export names every installed tool that it omits.
+fn if_available<T>(result: Result<T, Failure>) -> Result<Option<T>, Failure> {
+    match result {
+        Err(failure) if failure.lacks_gateway() || failure.status() == Some(403) => Ok(None),
+        result => result.map(Some),
+    }
 }
 
 impl Export {
     pub(super) fn add_connection(
         &mut self,
-        connected: Connected,
+        Connected { name, exported }: Connected,
         root: &Path,
     ) -> Result<(), Failure> {
-        let Connected {
-            name,
-            file,
-            document,
-        } = connected;
-        let tools = file.skills.first().map(|it| &it.tools);
-        let Some(remote) = tools.and_then(Tools::remote) else {
-            return Ok(());
-        };
+        let key = Store::from_environment().key();
+        let opened = key.map(|it| exported.open(&it)).transpose();
+        let opened = opened.map_err(anyhow::Error::new)?.flatten();
+        let target = opened.as_ref().unwrap_or(&exported.redacted);
         let mut converter = Converter {
             key: &name,
             root,
             secrets: BTreeMap::new(),
             notes: Vec::new(),
         };
+        // The console takes an address literally, and so does a file.
+        let url = if target.url.is_empty() {
+            self.variable(&name, "URL", "address")
+        } else if has_reference(&target.url) || is_secret("url", &target.url) {
+            converter.secret("url", &target.url)
+        } else {
+            target.url.clone()
+        };
         let mut tool = Tool {
-            private: remote.private,
+            url: Some(url),
+            private: target.is_private,
             ..Tool::default()
         };
-        // The console takes an address literally, and so does a file.
-        tool.url = Some(
-            if has_reference(&remote.url) || is_secret("url", &remote.url) {
-                converter.secret("url", &remote.url)
+        if let Some(credential) = &target.credential {
+            let reference = if credential.secret.is_empty() {
+                self.variable(&name, "TOKEN", "token")
             } else {
-                remote.url.clone()
-            },
-        );
-        for (header, setting) in &remote.headers {
-            let Setting::File(secret) = setting else {
-                continue;
+                converter.secret(&credential.header, &credential.secret)
             };
-            let value = setting.read_value().map_err(anyhow::Error::new)?;
-            let value = value.strip_prefix(&secret.prefix).unwrap_or(&value);
-            let text = format!("{}{}", secret.prefix, converter.secret(header, value));
-            tool.headers.insert(header.clone(), Text::String(text));
+            let text = Text::String(format!("{}{reference}", credential.prefix));
+            tool.headers.insert(credential.header.clone(), text);
         }
         self.secrets.extend(converter.secrets);
         self.notes.extend(converter.notes);
-        if matches!(tools, Some(Tools::Http(_))) {
-            tool.openapi = Some(self.add_document(&name, document));
+        if exported.is_api {
+            tool.openapi = Some(self.add_document(&name, exported.document()));
         }
         self.file.tools.insert(name, tool);
         Ok(())
+    }
+
+    /// Returns a reference to a variable that stands for a withheld secret.
+    fn variable(&mut self, name: &SkillKey, suffix: &str, what: &str) -> String {
+        let variable = format!(
+            "{}_{suffix}",
+            name.as_str().to_uppercase().replace('-', "_")
+        );
+        self.notes.push(format!(
+            "set `{variable}` to the {what} of `{name}`: to export it, `{CREDENTIALS_KEY_VARIABLE}` must name the gateway's credentials key"
+        ));
+        format!("${{{variable}}}")
     }
 
     fn add_document(&mut self, name: &SkillKey, document: Option<Vec<u8>>) -> PathBuf {

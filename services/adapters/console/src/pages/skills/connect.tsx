@@ -176,6 +176,12 @@ function Review({
           approval. If an effect is wrong, connect the tools, and add a rule that denies that tool or asks for
           approval before any agent uses it. A tool that the server adds or changes later is not used.
         </p>
+        {preview.changesTrust && (
+          <p class="note">
+            This also changes the policy to trust tools from the console. Anyone who may install tools can
+            then connect a server without the key of your project's publisher.
+          </p>
+        )}
         <ul class="connect-tools">
           {preview.tools.map(({ name, description, effect, risk }) => (
             <li key={name}>

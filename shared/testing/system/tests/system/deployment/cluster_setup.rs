@@ -181,6 +181,7 @@ fn the_hosts_of_the_services_run_the_project() {
     for file in [gateway, "control-plane/project.env"] {
         assert_contains(&read(file), "PROJECT=/srv/shop/controlplane.yaml\n");
     }
+    assert_contains(&read(gateway), "LoadCredential=credentials:");
     for secret in ["keys/credentials.key", "passwords/worker.password"] {
         let file = etc.join("control-plane").join(secret);
         assert_eq!(file.metadata().unwrap().mode() & 0o777, 0o600);

@@ -391,3 +391,43 @@ fn runners_must_be_able_to_read_each_others_credentials() {
         "{text}"
     );
 }
+
+#[test]
+fn one_projector_is_enough_to_keep_the_backup_current() {
+    let given = |states: &[&str]| {
+        let replicas = states.iter().map(|state| {
+            let backup = serde_json::json!({ "state": state, "lagSeconds": 20 });
+            let status = serde_json::json!({ "service": "projector", "host": "n1", "sessionKeys": [], "backup": backup });
+            serde_json::from_value(status).unwrap()
+        });
+        Vec::from_iter(backup::evaluate_reports(&replicas.collect::<Vec<_>>()))
+    };
+    then(&given(&[]), &[]);
+    passes(&given(&["starting", "current", "off"]), "current");
+    then(
+        &given(&["failing", "current"]),
+        &[(State::Warning, "the projector on n1 cannot")],
+    );
+    then(
+        &given(&["failing", "starting"]),
+        &[(State::Wrong, "has failed for 20 s")],
+    );
+    then(
+        &given(&["starting"]),
+        &[(State::Warning, "since it started")],
+    );
+    then(&given(&["off"]), &[(State::Warning, "no projector makes")]);
+}
+
+#[test]
+fn a_tool_that_is_starting_is_not_reported_as_unserved() {
+    let runner = serde_json::json!({ "host": "n1", "tools": { "shop": { "state": "starting" } }, "places": {} });
+    let mut skills = [
+        ("shop".to_owned(), Some(false)),
+        ("bank".to_owned(), Some(false)),
+    ]
+    .into();
+    let findings = workers::take_starting(&mut skills, &[serde_json::from_value(runner).unwrap()]);
+    then(&findings, &[(State::Warning, "`shop` is still starting")]);
+    assert_eq!(skills.into_keys().collect::<Vec<_>>(), ["bank"]);
+}

@@ -1,20 +1,53 @@
-//! What an administrator does in the console of `up`: connects an API, and changes its rules.
+//! What an administrator does in the console: connects an API, and changes its rules.
 
-use std::fs;
+mod replicas;
+
+use std::{fs, path::PathBuf};
 
 use axum::{Json, Router, http::HeaderMap, routing::any};
 use reqwest::Method;
 use serde_json::{Value, json};
+use testkit::time::poll;
 
 use crate::{
-    cli::assert_contains,
+    cli::{assert_contains, run},
     mock::ThreadServer,
     projects::call,
-    world::{World, directory},
+    storage::backups::{backup, finish_review, restore},
+    world::{Answer, World, command, directory},
 };
+
+const KEY_VARIABLE: &str = contracts::shared_state::CREDENTIALS_KEY_VARIABLE;
+const PRIVATE: &str = "--allow-private-tools";
 
 /// It looks like a reference to a variable, which must not be expanded.
 const KEY: &str = "${PATH}-0123456789";
+
+async fn up() -> World {
+    let files = directory();
+    let key = files.path().join("credentials.key");
+    fs::write(&key, "1".repeat(64)).unwrap();
+    World::up_in_with_env(files, &[PRIVATE], &[(KEY_VARIABLE, key.to_str().unwrap())]).await
+}
+
+fn key_file(world: &World) -> PathBuf {
+    world.data().with_file_name("credentials.key")
+}
+
+async fn start_again(world: &mut World, options: &[&str]) {
+    let key = key_file(world);
+    world
+        .again_with_env(options, &[(KEY_VARIABLE, key.to_str().unwrap())])
+        .await;
+}
+
+fn export(world: &World, file: &str, key: &std::path::Path) -> Answer {
+    let mut export = command(&["export", "--project", file]);
+    run(export
+        .arg("--context")
+        .arg(world.path("context.json"))
+        .env(KEY_VARIABLE, key))
+}
 
 /// Starts an API that reports whether it received the key, and echoes it.
 fn shop() -> ThreadServer {
@@ -62,18 +95,37 @@ async fn assert_rejected(world: &World, path: &str, body: &Value, expected: &str
     assert_contains(&text, expected);
 }
 
-fn credentials(world: &World) -> usize {
-    let files = fs::read_dir(world.path("connections")).unwrap();
-    files
-        .filter(|it| fs::read_to_string(it.as_ref().unwrap().path()).unwrap() == KEY)
-        .count()
+async fn connect(world: &World, request: &mut Value) {
+    request["reviewed"] = post(world, "/connection-previews", request).await["digest"].clone();
+    post(world, "/connections", request).await;
+}
+
+/// Waits until the data directory has this many copies of the API's key.
+async fn await_credentials(world: &World, count: usize) {
+    poll("the copy is updated", async || {
+        let files = fs::read_dir(world.path("connections"))
+            .into_iter()
+            .flatten()
+            .flatten();
+        let has_key = |it: &fs::DirEntry| fs::read_to_string(it.path()).is_ok_and(|it| it == KEY);
+        files.filter(has_key).count() == count
+    })
+    .await;
+}
+
+/// Calls the API, and checks that it has received its key.
+async fn assert_served(world: &World, note: &str) {
+    let entry = call(world, "list", note).await;
+    let trace = json!({ "executionId": entry["executionId"], "includePayloads": true });
+    let (_, trace) = send(world, "approver", Method::POST, "/v1/trace.get", &trace).await;
+    assert_contains(&trace, r#""accepted":true"#);
 }
 
 #[tokio::test]
 async fn a_connected_api_is_governed_survives_a_restart_and_can_be_removed() {
     const PREVIEWS: &str = "/connection-previews";
     let shop = shop();
-    let mut world = World::up_with(&["--allow-private-tools"]).await;
+    let mut world = up().await;
     let mut request = connection(&shop, &json!({ "type": "string" }));
     let denied = send(&world, "approver", Method::POST, PREVIEWS, &request).await;
     assert_eq!(denied.0, 403);
@@ -90,19 +142,15 @@ async fn a_connected_api_is_governed_survives_a_restart_and_can_be_removed() {
     let mut changed = connection(&shop, &json!({ "type": "integer" }));
     changed["reviewed"] = request["reviewed"].clone();
     assert_rejected(&world, "/connections", &changed, "review them again").await;
-    assert_eq!(credentials(&world), 0);
+    await_credentials(&world, 0).await;
     post(&world, "/connections", &request).await;
     assert_rejected(&world, "/connections", &request, "already exists").await;
-    assert_eq!(credentials(&world), 1);
+    await_credentials(&world, 1).await;
 
     world.stop().await;
-    world.again().await;
+    start_again(&mut world, &[]).await;
     assert_rejected(&world, PREVIEWS, &request, "is in a private network").await;
-    let entry = call(&world, "list", "a").await;
-    assert_eq!(entry["outcome"], "done");
-    let trace = json!({ "executionId": entry["executionId"], "includePayloads": true });
-    let (_, trace) = send(&world, "approver", Method::POST, "/v1/trace.get", &trace).await;
-    assert_contains(&trace, r#""accepted":true"#);
+    assert_served(&world, "a").await;
 
     let prepared = post(
         &world,
@@ -129,7 +177,7 @@ async fn a_connected_api_is_governed_survives_a_restart_and_can_be_removed() {
     )
     .await;
     assert_eq!(removed.0, 200, "{}", removed.1);
-    assert_eq!(credentials(&world), 0);
+    await_credentials(&world, 0).await;
     let actions = post(&world, "/v1/action.list", &json!({ "skillKey": "shop" })).await;
     assert_eq!(actions["total"], 0);
     world.type_in(&["replay", "--all"]).exits(0);
@@ -138,58 +186,100 @@ async fn a_connected_api_is_governed_survives_a_restart_and_can_be_removed() {
 #[tokio::test]
 async fn a_connection_that_a_restore_has_lost_can_be_connected_again() {
     let shop = shop();
-    let mut world = World::up_with(&["--allow-private-tools"]).await;
+    let mut world = up().await;
     let mut request = connection(&shop, &json!({ "type": "string" }));
-    request["reviewed"] = post(&world, "/connection-previews", &request).await["digest"].clone();
-    post(&world, "/connections", &request).await;
+    connect(&world, &mut request).await;
+    let kept = world.data().with_file_name("backup");
+    backup(&world, &kept).exits(0);
     world.stop().await;
-    for lost in ["connections", "keys"] {
-        fs::remove_dir_all(world.path(lost)).unwrap();
-    }
-    world.again_with(&["--allow-private-tools"]).await;
+    fs::remove_dir_all(world.data()).unwrap();
+    restore(&kept, &world.data(), &[]).exits(0);
+    start_again(&mut world, &[PRIVATE]).await;
+    finish_review(&world);
+    world.type_in(&["doctor"]).stdout_has("`shop`");
     post(&world, "/connections", &request).await;
-    assert_eq!(call(&world, "list", "a").await["outcome"], "done");
+    assert_served(&world, "a").await;
 
     request["name"] = json!("outlet");
     post(&world, "/connections", &request).await;
 }
 
 #[tokio::test]
+async fn the_data_directory_is_enough_to_keep_a_connection() {
+    let shop = shop();
+    let mut world = up().await;
+    connect(&world, &mut connection(&shop, &json!({ "type": "string" }))).await;
+    await_credentials(&world, 1).await;
+    world.stop().await;
+    // As on another machine, the broker has nothing that this key can decrypt.
+    fs::write(key_file(&world), "2".repeat(64)).unwrap();
+    start_again(&mut world, &[]).await;
+    assert_served(&world, "a").await;
+}
+
+#[tokio::test]
 async fn export_returns_a_connected_api_with_and_without_a_project() {
     let shop = shop();
-    let mut world = World::up_with(&["--allow-private-tools"]).await;
+    let mut world = up().await;
     let mut request = connection(&shop, &json!({ "type": "string" }));
-    let connect = async |world: &World, request: &mut Value| {
-        request["reviewed"] = post(world, "/connection-previews", request).await["digest"].clone();
-        post(world, "/connections", request).await;
-    };
     connect(&world, &mut request).await;
-    let status = world.ask(&["status"]);
-    assert_eq!(status["runners"][0]["tools"]["shop"]["state"], "running");
+    poll("the runner reports the tool", async || {
+        world.ask(&["status"])["runners"][0]["tools"]["shop"]["state"] == "running"
+    })
+    .await;
 
     let files = directory();
     let file = files.path().join("controlplane.yaml");
     let path = file.to_str().unwrap();
-    world.type_in(&["export", "--project", path]).exits(0);
+    export(&world, path, &key_file(&world)).exits(0);
     assert!(!fs::read_to_string(&file).unwrap().contains(KEY));
     world.stop().await;
-    world
-        .again_with(&["--project", path, "--yes", "--allow-private-tools"])
-        .await;
+    start_again(&mut world, &["--project", path, "--yes", PRIVATE]).await;
     // The file has taken over, with its own copy of the credential.
-    assert_eq!(credentials(&world), 0);
-    let entry = call(&world, "list", "a").await;
-    let trace = json!({ "executionId": entry["executionId"], "includePayloads": true });
-    let (_, trace) = send(&world, "approver", Method::POST, "/v1/trace.get", &trace).await;
-    assert_contains(&trace, r#""accepted":true"#);
+    await_credentials(&world, 0).await;
+    assert_served(&world, "a").await;
+    assert_rejected(&world, "/connections", &request, "already exists").await;
 
     request["name"] = json!("outlet");
     connect(&world, &mut request).await;
     let both = files.path().join("both.yaml");
     let both = both.to_str().unwrap();
-    world.type_in(&["export", "--project", both]).exits(0);
+    export(&world, both, &key_file(&world)).exits(0);
     let checked = world.type_in(&["check", "--project", both]);
     checked
         .exits(0)
         .stdout_has_all(&["shop: list", "outlet: list"]);
+}
+
+#[tokio::test]
+async fn an_api_token_is_not_enough_to_export_a_secret() {
+    const PATH: &str = "hooks/0f1e2d3c4b5a69788796";
+    let shop = shop();
+    let world = up().await;
+    let mut request = connection(&shop, &json!({ "type": "string" }));
+    request["url"] = json!(format!("http://{}/{PATH}", shop.address));
+    connect(&world, &mut request).await;
+    let get = async |who| send(&world, who, Method::GET, "/connections/shop", &json!({})).await;
+    assert_eq!(get("approver").await.0, 403);
+    let (status, text) = get("admin").await;
+    assert!(status == 200 && !text.contains(PATH), "{text}");
+
+    let files = directory();
+    let other_key = files.path().join("other.key");
+    fs::write(&other_key, "2".repeat(64)).unwrap();
+    let file = files.path().join("controlplane.yaml");
+    export(&world, file.to_str().unwrap(), &other_key)
+        .exits(0)
+        .stdout_has("set `SHOP_TOKEN`");
+    let text = fs::read_to_string(&file).unwrap();
+    assert!(
+        text.contains("${SHOP_URL}") && text.contains("${SHOP_TOKEN}"),
+        "{text}"
+    );
+    assert!(
+        !files
+            .path()
+            .join(".control-plane-private/shop.X-Api-Key")
+            .exists()
+    );
 }

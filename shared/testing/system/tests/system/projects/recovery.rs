@@ -2,13 +2,16 @@
 
 use std::fs;
 
+use serde_json::json;
+use testkit::time::poll;
+
 use super::{Shop, call, requested_edit};
 use crate::{
     storage::{
         backups::{finish_review, restore},
         erasure::{erase, stop_when_idle},
     },
-    world::{World, data_in, directory},
+    world::{World, data_in, directory, type_in},
 };
 
 #[tokio::test]
@@ -57,6 +60,21 @@ async fn only_an_edit_needs_a_confirmation_after_a_restore_in_another_directory(
         .exits(0)
         .stderr_has("not backed up yet");
     world.process().line("the backup has stalled").await;
+    let mut context = world.context();
+    context
+        .as_object_mut()
+        .unwrap()
+        .retain(|name, _| !["reader", "worker"].contains(&name.as_str()));
+    context["natsUrl"] = json!("");
+    let without_broker = world.write("remote.json", &context);
+    let ask = |command| type_in(&["--context", &without_broker, command]);
+    poll("status reports it", async || {
+        ask("status").out.contains("the backup has failed for")
+    })
+    .await;
+    ask("doctor")
+        .exits(1)
+        .stdout_has_all(&["the backup has failed for", "files were not checked"]);
     world.stop().await;
     // The services may have created directories in its place.
     let _ = fs::remove_dir_all(&storage);

@@ -8,13 +8,12 @@ use std::{
 use client::failure::Failure;
 use contracts::{bundle::Bundle, operations::notice::ListOutput, registry::OperationName};
 use local::up::{
-    connections,
     directory::Settings,
     project::status::{Saved, State},
 };
 use project::{
     bundle_directory,
-    export::{CEDAR_DIRECTORY, Export},
+    export::{CEDAR_DIRECTORY, Connected, Export},
     loaded::{Project, lock_path},
     workspace::{Location, Workspace},
 };
@@ -86,11 +85,7 @@ async fn describe(
     let data = global.context_sibling("");
     let is_local = global.selected_workspace().is_none();
     let saved = is_local.then(|| Saved::read(&data)).flatten();
-    let connected = if is_local {
-        connections::saved(&data)?
-    } else {
-        Vec::new()
-    };
+    let connected = Connected::fetch(&session.api).await?;
     let mut workspace = Workspace::fetch(&session.api, Location::Remote, None).await?;
     let status = saved.map(|it| it.current(&data, Some(&workspace.bundle)));
     if let Some(status) = status.as_ref().filter(|it| it.state == State::Applied) {

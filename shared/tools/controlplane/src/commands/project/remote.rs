@@ -24,10 +24,7 @@ use project::{
     workspace::{Location, Workspace},
 };
 use serde_json::json;
-use skills::{
-    key::{public_key_from_text, public_key_text},
-    signature::Validity,
-};
+use skills::{publisher, signature::Validity};
 use terminal::{
     screen::{Screen, sanitize_text},
     session::{GlobalArgs, Session},
@@ -303,23 +300,11 @@ async fn trust(session: &Session, key: &Path) -> Result<(), Failure> {
     // A new workspace has no policy yet, and starts from the default one.
     let active = Workspace::fetch(&session.api, Location::Remote, None).await?;
     let mut bundle = active.bundle;
-    let mut added = keys::trusted_publisher(PUBLISHER, key)?;
-    if !bundle.trust.is_development() || bundle.trust.publishers.is_empty() {
-        added.provenances = [PUBLISHER.to_owned()].into();
-    }
-    let publishers = &mut bundle.trust.publishers;
-    if publishers.iter().flat_map(|it| &it.keys).any(|known| {
-        added
-            .keys
-            .iter()
-            .any(|it| it.public_key == known.public_key)
-    }) {
+    let private = keys::read_key(key)?;
+    if publisher::of_key(&bundle.trust, &private).is_some() {
         return Ok(());
     }
-    match publishers.iter_mut().find(|it| it.id == PUBLISHER) {
-        Some(known) => known.keys.extend(added.keys),
-        None => publishers.push(added),
-    }
+    publisher::add_key(&mut bundle.trust, PUBLISHER, &private);
     let output = calls::activate_policy(
         &session.api,
         bundle,
@@ -354,25 +339,13 @@ impl Host for RemoteHost<'_> {
                 manifest.skill.key
             )));
         };
-        let own = public_key_text(&keys::read_key(file)?.verifying_key());
-        let own = own
-            .and_then(|it| public_key_from_text(&it))
-            .map_err(anyhow::Error::new)?;
-        let is_own = |text: &str| public_key_from_text(text).is_ok_and(|it| it == own);
-        let mut publishers = self.trust.publishers.iter();
-        let Some(publisher) =
-            publishers.find(|it| it.keys.iter().any(|key| is_own(&key.public_key)))
-        else {
+        let Some(trusted) = publisher::of_key(self.trust, &keys::read_key(file)?) else {
             return Err(Failure::Usage(format!(
                 "the workspace does not trust the key `{}`: to change that, add `--trust`",
                 file.display()
             )));
         };
-        let mut manifest = manifest.clone();
-        manifest.publisher.id.clone_from(&publisher.id);
-        if let Some(provenance) = publisher.provenances.first() {
-            manifest.publisher.provenance.clone_from(provenance);
-        }
+        let manifest = publisher::attribute(manifest, trusted);
         keys::sign_manifest(&manifest, file, Validity::default())
     }
 

@@ -2,11 +2,12 @@
 
 use std::{collections::BTreeMap, net::SocketAddr, path::PathBuf};
 
+use clap::builder::BoolishValueParser;
 use client::{
     context::{Context, NatsTls},
     failure::Failure,
 };
-use contracts::ids::WorkspaceId;
+use contracts::{ids::WorkspaceId, shared_state::CREDENTIALS_KEY_VARIABLE};
 use edge::config::names;
 use local::{
     gateway_service::{self, Settings},
@@ -56,6 +57,17 @@ pub struct Args {
     /// Workspace of that project
     #[arg(long, env = names::WORKSPACE, hide_env_values = true)]
     workspace: Option<WorkspaceId>,
+    /// File with the credentials key of that workspace's runners, which lets administrators connect tools in the console
+    #[arg(long, value_name = "FILE", env = CREDENTIALS_KEY_VARIABLE, hide_env_values = true)]
+    credentials_key_file: Option<PathBuf>,
+    /// Let administrators connect tools at private addresses in the console
+    #[arg(
+        long,
+        env = "CONTROL_PLANE_ALLOW_PRIVATE_TOOLS",
+        value_parser = BoolishValueParser::new(),
+        hide_env_values = true
+    )]
+    allow_private_tools: bool,
     /// Address or port to listen on
     #[arg(
         long,
@@ -110,6 +122,8 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
         session_key: args.session_key_file,
         project: args.project,
         state: args.state,
+        credentials_key: args.credentials_key_file,
+        allows_private_tools: args.allow_private_tools,
     };
     let stop = Stop::on_signals()?.graceful_token();
     workers::start_logging();

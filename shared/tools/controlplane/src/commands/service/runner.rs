@@ -41,8 +41,6 @@ pub struct Args {
     workspace: Option<WorkspaceId>,
     #[arg(long, hide = true)]
     withhold_aws: bool,
-    #[arg(long, hide = true)]
-    connections: Option<PathBuf>,
 }
 
 pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
@@ -50,7 +48,6 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
         login: workers::require_broker(args.login(global)?)?,
         file: args.project,
         state: args.state,
-        connections: args.connections,
         scope: Scope::Everything,
         withholds_aws: args.withhold_aws,
     };

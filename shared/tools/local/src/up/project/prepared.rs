@@ -2,10 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use anyhow::Context as _;
-use client::{failure::Failure, secrets::write_private_json};
+use client::failure::Failure;
 use contracts::{
-    ids::{DestinationName, SkillKey, WorkspaceId},
+    ids::{DestinationName, SkillKey},
     pointer,
 };
 use host::clock::{Ambient as _, System};
@@ -14,9 +13,6 @@ use project::{
     channels::with_approvals, loaded::Project, notifications, plan::Plan, source::Problem,
     tools::skills::Server, workspace::Workspace,
 };
-use serde_json::{Map, Value, json};
-
-use crate::up::directory::Directory;
 
 pub struct Prepared {
     pub plan: Plan,
@@ -59,10 +55,6 @@ pub fn servers(project: &Project, plan: &Plan) -> Result<BTreeMap<SkillKey, Serv
     }
 }
 
-pub(super) fn no_destinations() -> Value {
-    json!({ "destinations": {} })
-}
-
 /// What to check in the destinations of notifications.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Checked {
@@ -95,31 +87,8 @@ pub fn check_destinations(
     Ok(())
 }
 
-/// Returns the content of the notifier's file, with which the confirmed destinations outlast an edit and a restart.
-pub(super) fn destinations(project: &Project, workspace: &WorkspaceId) -> Result<Value, Failure> {
-    let mut all = Map::new();
-    for name in project.file.notifications.keys() {
-        let definition = notifications::definition(project, name, workspace)
-            .map_err(|message| invalid_destination(project, name, &message))?;
-        all.extend(definition.map(|it| (name.to_string(), it)));
-    }
-    Ok(json!({ "destinations": all }))
-}
-
 fn invalid_destination(project: &Project, name: &DestinationName, message: &str) -> Failure {
     let at = pointer::join("/notifications", name.as_str());
     let problem = Problem::new(at, format!("notification `{name}`: {message}"));
     project.source.failure(&[problem])
-}
-
-pub(super) fn save_destinations(directory: &Directory, document: &Value) -> Result<(), Failure> {
-    let file = directory.project_notices();
-    if client::secrets::read_json(&file)
-        .is_ok_and(|it: Option<Value>| it.as_ref() == Some(document))
-    {
-        return Ok(());
-    }
-    directory.create_project()?;
-    Ok(write_private_json(&file, document)
-        .with_context(|| format!("cannot write `{}`", file.display()))?)
 }

@@ -1,0 +1,164 @@
+//! Adds and removes connections, one at a time among all replicas.
+//!
+//! The log changes first. If a gateway stops before it has stored the connection, repeating the request completes it.
+
+use std::time::Duration;
+
+use bridge::file::BridgedSkill;
+use client::calls;
+use contracts::{
+    ids::SkillKey,
+    manifest::SkillManifest,
+    operations::{
+        bounds::LIMIT_MAX,
+        skill::{SkillStatus, SkillSummary},
+    },
+    position::Positions,
+    problem::{Code, Problem},
+    registry::OperationName,
+};
+use serde_json::json;
+use shared_state::Lock;
+use tokio::time::timeout;
+
+use super::{
+    Endpoint,
+    caller::{Caller, Rejection},
+    discovery::{Discovered, invalid},
+};
+
+const CONNECTIONS_MAX: usize = 50;
+
+/// Longer than the lock of a gateway that was killed.
+const LOCK_TIMEOUT: Duration = Duration::from_secs(25);
+
+impl Endpoint {
+    pub(super) async fn add(
+        &self,
+        found: Discovered,
+        caller: Caller,
+    ) -> Result<Option<Positions>, Rejection> {
+        let _lock = self.lock().await?;
+        let mut position = self.store.position().await?;
+        let installed = installed_skills(&caller, position.as_ref()).await?;
+        self.check_name(&found, &installed).await?;
+        let mut signer = self.publisher.signer(&caller, position.clone()).await?;
+        let mut missing = found.manifests;
+        missing.retain(|it| !is_installed(it, &installed));
+        signer.ensure_trusted(&caller).await?;
+        let mut result = Ok(());
+        for (index, manifest) in missing.iter().enumerate() {
+            let manifest = signer.sign(manifest)?;
+            let input = json!({
+                "skillKey": manifest.skill.key, "version": manifest.skill.version,
+                "artifactDigest": manifest.artifact.digest, "manifest": manifest,
+            });
+            match caller.command(OperationName::SkillInstall, &input).await {
+                Ok(reached) => position = reached,
+                Err(failure) if index == 0 => return Err(failure.into()),
+                // The earlier parts of a large API are installed, so they must be served and be removable.
+                Err(failure) => {
+                    result = Err(failure);
+                    break;
+                }
+            }
+        }
+        self.store
+            .put(&found.name, &found.connected, position.as_ref())
+            .await?;
+        result?;
+        Ok(position)
+    }
+
+    /// A name is also free if exactly these tools are installed, but their connection is lost.
+    async fn check_name(
+        &self,
+        found: &Discovered,
+        installed: &[SkillSummary],
+    ) -> Result<(), Rejection> {
+        let name = &found.name;
+        let names = self.store.names().await?;
+        if names.len() >= CONNECTIONS_MAX && !names.contains(name) {
+            let message = format!("there are already {CONNECTIONS_MAX} connections: remove one");
+            return Err(invalid("name", message).into());
+        }
+        // A version is a digest of the address and the tools.
+        let is_taken = |skill: &BridgedSkill| {
+            let mut others = installed.iter();
+            self.is_managed(&skill.key)
+                || others.any(|it| it.skill_key == skill.key && it.version != skill.version)
+        };
+        if self.store.get(name).await?.is_some() || found.connected.file.skills.iter().any(is_taken)
+        {
+            let message = format!("a tool named `{name}` already exists: choose another name");
+            return Err(invalid("name", message).into());
+        }
+        Ok(())
+    }
+
+    pub(super) async fn remove(
+        &self,
+        name: SkillKey,
+        caller: Caller,
+    ) -> Result<Option<Positions>, Rejection> {
+        let _lock = self.lock().await?;
+        self.require_stored(&name).await?;
+        let mut position = self.store.position().await?;
+        let skills = self.skills_of(&name).await?;
+        for installed in installed_skills(&caller, position.as_ref()).await? {
+            if skills.contains(&installed.skill_key) && !self.is_managed(&installed.skill_key) {
+                let input = json!({
+                    "skillKey": installed.skill_key, "version": installed.version,
+                    "disabledBy": caller.principal.id, "reason": "its connection was removed",
+                });
+                position = caller.command(OperationName::SkillDisable, &input).await?;
+            }
+        }
+        self.store.delete(&name, position.as_ref()).await?;
+        Ok(position)
+    }
+
+    pub(super) async fn require_stored(&self, name: &SkillKey) -> Result<(), Rejection> {
+        if self.store.names().await?.contains(name) {
+            return Ok(());
+        }
+        let detail = format!("there is no connection `{name}`");
+        Err(Problem::new(Code::NotFound, detail).into())
+    }
+
+    /// A connection that cannot be decrypted must still be removable.
+    async fn skills_of(&self, name: &SkillKey) -> Result<Vec<SkillKey>, Rejection> {
+        let stored = self.store.get(name).await?;
+        Ok(stored.map_or_else(|| vec![name.clone()], |it| it.skills))
+    }
+
+    async fn lock(&self) -> Result<Lock, Rejection> {
+        let busy = |_| {
+            let detail = "another connection is being changed: try again";
+            Problem::new(Code::ServiceUnavailable, detail)
+        };
+        Ok(timeout(LOCK_TIMEOUT, self.store.lock())
+            .await
+            .map_err(busy)??)
+    }
+}
+
+async fn installed_skills(
+    caller: &Caller,
+    at_least: Option<&Positions>,
+) -> Result<Vec<SkillSummary>, Rejection> {
+    let mut input = json!({ "limit": LIMIT_MAX });
+    if let (Some(fields), Some(position)) = (input.as_object_mut(), at_least) {
+        fields.insert("atLeast".to_owned(), json!(position));
+    }
+    let mut skills: Vec<SkillSummary> =
+        calls::all_items(&caller.api, OperationName::SkillList, input).await?;
+    skills.retain(|it| it.status == SkillStatus::Installed);
+    Ok(skills)
+}
+
+fn is_installed(manifest: &SkillManifest, installed: &[SkillSummary]) -> bool {
+    let skill = &manifest.skill;
+    let mut all = installed.iter();
+    all.any(|it| it.skill_key.as_str() == skill.key && it.version.as_str() == skill.version)
+}

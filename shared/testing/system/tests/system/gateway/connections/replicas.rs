@@ -1,0 +1,167 @@
+//! Connections through gateways and runners that are separate processes, and have no publisher's key.
+
+use std::{fs, path::Path};
+
+use contracts::canonical::Digest;
+use reqwest::Method;
+use serde_json::{Value, json};
+use testkit::{process::Process, time::poll};
+
+use super::{KEY, KEY_VARIABLE, PRIVATE, assert_served, connection, key_file, shop, up};
+use crate::world::{World, command};
+
+struct Gateway {
+    process: Process,
+    url: String,
+}
+
+impl Gateway {
+    async fn start(world: &World, name: &str, key: &Path) -> Self {
+        let secret = |name: &str| world.data().join("secrets").join(name);
+        let url = world.context_field("/url");
+        let address = world.path(&format!("{name}.address"));
+        let mut gateway = command(&[
+            "service", "gateway", "--listen", "0", "--url", &url, PRIVATE,
+        ]);
+        gateway
+            .env("CONTROL_PLANE_NATS_URL", world.context_field("/natsUrl"))
+            .env(
+                "CONTROL_PLANE_NATS_PASSWORD_FILE",
+                secret("gateway.password"),
+            )
+            .env("CONTROL_PLANE_SESSION_KEY_FILE", secret("sessions.key"))
+            .env("CONTROL_PLANE_WORKSPACE", world.context_field("/workspace"))
+            .env("CONTROL_PLANE_ADDRESS_FILE", &address)
+            .env(KEY_VARIABLE, key);
+        let process = Process::spawn(name, gateway, &world.path(&format!("{name}.log")));
+        process.line("the gateway is running").await;
+        let url = format!("http://{}", fs::read_to_string(address).unwrap().trim());
+        Self { process, url }
+    }
+
+    async fn send(&self, token: &str, method: Method, path: &str, body: &Value) -> (u16, Value) {
+        let request = client::api::client()
+            .unwrap()
+            .request(method, format!("{}{path}", self.url));
+        let response = request.bearer_auth(token).json(body).send().await.unwrap();
+        (response.status().as_u16(), response.json().await.unwrap())
+    }
+
+    async fn post(&self, token: &str, path: &str, body: &Value) -> (u16, Value) {
+        self.send(token, Method::POST, path, body).await
+    }
+}
+
+/// Returns a document that needs several entries in the broker, even when it is compressed.
+fn enlarged(request: &Value) -> String {
+    let mut document: Value = serde_json::from_str(request["document"].as_str().unwrap()).unwrap();
+    let noise: Vec<_> = (0..20_000_u32)
+        .map(|it| Digest::of(&it.to_be_bytes()))
+        .collect();
+    document["x-noise"] = json!(noise);
+    document.to_string()
+}
+
+fn tool_states(world: &World) -> Vec<Value> {
+    let status = world.ask(&["status"]);
+    let runners = status["runners"].as_array().into_iter().flatten();
+    runners
+        .map(|it| it["tools"]["shop"]["state"].clone())
+        .collect()
+}
+
+#[tokio::test]
+async fn any_gateway_changes_a_connection_once_the_policy_trusts_them() {
+    let shop = shop();
+    let world = up().await;
+    let admin = world.context_field("/identities/admin/token");
+    let grants = ["skill.install", "skill.read", "policy.read"].map(|it| format!("--grant={it}"));
+    let mut add = vec!["user", "add", "installer", "--role=approver"];
+    add.extend(grants.iter().map(String::as_str));
+    let installer = world.ask(&add)["token"].as_str().unwrap().to_owned();
+    let first = Gateway::start(&world, "first", &key_file(&world)).await;
+    let second = Gateway::start(&world, "second", &key_file(&world)).await;
+
+    let mut request = connection(&shop, &json!({ "type": "string" }));
+    request["document"] = json!(enlarged(&request));
+    let (_, preview) = first.post(&admin, "/connection-previews", &request).await;
+    assert_eq!(preview["changesTrust"], true);
+    request["reviewed"] = preview["digest"].clone();
+    let (status, denied) = first.post(&installer, "/connections", &request).await;
+    assert_eq!(status, 403, "{denied}");
+    assert!(
+        denied["detail"]
+            .as_str()
+            .unwrap()
+            .contains("policy.activate"),
+        "{denied}"
+    );
+
+    let (one, other) = tokio::join!(
+        first.post(&admin, "/connections", &request),
+        second.post(&admin, "/connections", &request)
+    );
+    let mut statuses = [one.0, other.0];
+    statuses.sort_unstable();
+    assert_eq!(statuses, [200, 400], "{one:?} {other:?}");
+    first.process.kill9().await;
+    assert_served(&world, "a").await;
+    let (_, exported) = second
+        .send(&admin, Method::GET, "/connections/shop", &json!({}))
+        .await;
+    let exported: bridge::connected::exported::Exported = serde_json::from_value(exported).unwrap();
+    assert!(exported.document().unwrap() == request["document"].as_str().unwrap().as_bytes());
+    let state = fs::read_to_string(world.path("project/servers.json")).unwrap_or_default();
+    assert!(!state.contains(KEY) && !state.contains("shop"), "{state}");
+
+    request["name"] = json!("outlet");
+    assert_eq!(
+        second.post(&installer, "/connections", &request).await.0,
+        200
+    );
+    let removed = second
+        .send(&admin, Method::DELETE, "/connections/shop", &json!({}))
+        .await;
+    assert_eq!(removed.0, 200, "{removed:?}");
+    poll("the runner stops the tool", async || {
+        tool_states(&world) == [Value::Null]
+    })
+    .await;
+    world.replays_without_differences();
+}
+
+#[tokio::test]
+async fn a_runner_reports_a_connection_that_it_cannot_decrypt_until_the_keys_are_rotated() {
+    let shop = shop();
+    let world = up().await;
+    super::connect(&world, &mut connection(&shop, &json!({ "type": "string" }))).await;
+    let new_key = world.path("new.key");
+    fs::write(&new_key, "2".repeat(64)).unwrap();
+    let mut runner = command(&["service", "runner", "--project", "missing.yaml"]);
+    runner
+        .env("CONTROL_PLANE_CONTEXT", world.path("context.json"))
+        .env(KEY_VARIABLE, &new_key);
+    let runner = Process::spawn("runner", runner, &world.path("other-runner.log"));
+    runner.line("cannot decrypt its connection").await;
+    poll("status reports it", async || {
+        tool_states(&world).contains(&json!("failed"))
+    })
+    .await;
+
+    fs::write(
+        key_file(&world),
+        format!("{}\n{}", "2".repeat(64), "1".repeat(64)),
+    )
+    .unwrap();
+    let gateway = Gateway::start(&world, "gateway", &key_file(&world)).await;
+    gateway
+        .process
+        .line("now need only the first credentials key")
+        .await;
+    fs::copy(&new_key, key_file(&world)).unwrap();
+    poll("both runners serve it", async || {
+        tool_states(&world) == ["running", "running"]
+    })
+    .await;
+    assert_served(&world, "a").await;
+}
