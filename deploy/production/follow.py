@@ -411,7 +411,7 @@ class Production:
         began = time.monotonic()
         second.use_tools(second.refresh(tokens))
         second.send_event("after")
-        print(f"{time.monotonic() - began:5.1f} s  a sign-in, an account, a connection and a channel outlast n1", flush=True)
+        print(f"{time.monotonic() - began:5.1f} s  a sign-in, its tools and a channel outlast n1", flush=True)
         # The public name still resolves to the lost host, as it would until a load balancer has noticed.
         self.operate(f"sed '/ n1 /d' /etc/hosts > hosts; cat hosts > /etc/hosts; echo {approver} > carol.token")
         self.operate(f"controlplane login carol --url https://{PUBLIC} --token-file carol.token")

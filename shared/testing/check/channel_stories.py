@@ -263,11 +263,11 @@ class ChannelCheck(Check):
             expect(json.loads(socket.recv(WITHIN_S)) == {"envelope_id": kind}, "an envelope was not acknowledged")
 
         request = mention("refund S-1 5")
-        first = self.remote.sockets.get(timeout=WITHIN_S)
+        first = self.remote.next_socket()
         first.send(json.dumps({"type": "hello"}))
         exchange(first, "events_api", json.loads(request.body))
         first.send(json.dumps({"type": "disconnect", "reason": "refresh_requested"}))
-        exchange(self.remote.sockets.get(timeout=WITHIN_S), "interactive", self.click("S-1", "reject"))
+        exchange(self.remote.next_socket(), "interactive", self.click("S-1", "reject"))
         self.remote.post(request.thread, "denied")
 
     def refund(self) -> None:

@@ -72,6 +72,18 @@ class StandIn:
         threading.Thread(target=server.serve_forever, daemon=True).start()
         return f"ws://127.0.0.1:{server.socket.getsockname()[1]}/link"
 
+    def next_socket(self) -> Any:
+        """Skips closed sockets. The channels restart each time that `apply` adds the principal of another one."""
+        from websockets.exceptions import ConnectionClosed
+
+        while True:
+            socket = self.sockets.get(timeout=WITHIN_S)
+            with contextlib.suppress(ConnectionClosed):
+                socket.ping(ack_on_close=True).wait(WITHIN_S)
+                # This fails if the connection was closed instead.
+                socket.ping()
+                return socket
+
     def call(self, path: str, headers: dict[str, str], text: str) -> tuple[int, Json]:
         body = json.loads(text) if "json" in headers.get("content-type", "") else dict(parse_qsl(text))
         if path == "/shop/refunds":
