@@ -9,9 +9,10 @@ set -eu
   for kind in client_body proxy fastcgi uwsgi scgi; do
     echo "${kind}_temp_path /tmp/$kind;"
   done
-  # The port is published on loopback only, so the projector's health and metrics stay available.
+  # The port is published on loopback only, so the projector's health and metrics stay available. There is no
+  # gateway, so the projector responds to its paths with 404.
   sed -e 's/listen 443 .*/listen 8080;/' -e '/ssl_certificate/d' \
-    -e 's|return 404;|proxy_pass http://projector;|' "$1"
+    -e 's|return 404;|proxy_pass http://projector;|' -e 's|http://agents;|http://projector;|' "$1"
   echo '}'
 } > /tmp/nginx.conf
 exec nginx -e stderr -c /tmp/nginx.conf -g 'daemon off;'

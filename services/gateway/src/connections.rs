@@ -62,6 +62,12 @@ impl Endpoint {
         })
     }
 
+    /// Returns nothing for a key that was created automatically, which only the processes of one host share.
+    pub fn key_fingerprints(&self) -> Option<Vec<String>> {
+        let key = self.store.key();
+        key.is_provided().then(|| key.fingerprints())
+    }
+
     /// Deletes the connections whose names the project file has taken over.
     pub async fn follow(&self, applied: &Applied) -> Result<(), StoreError> {
         let tools = applied.tools.values();

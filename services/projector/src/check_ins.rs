@@ -91,6 +91,7 @@ impl CheckIns {
                 status.channels = None;
                 status.channel_secrets = None;
                 status.missing_destinations = None;
+                status.credential_keys = None;
             }
             replicas.push(status);
         }

@@ -5,11 +5,12 @@
 use std::time::Duration;
 
 use bridge::file::BridgedSkill;
-use client::calls;
+use client::{calls, failure::Failure};
 use contracts::{
     ids::SkillKey,
     manifest::SkillManifest,
     operations::{
+        approval::ApprovalSummary,
         bounds::LIMIT_MAX,
         skill::{SkillStatus, SkillSummary},
     },
@@ -24,7 +25,8 @@ use tokio::time::timeout;
 use super::{
     Endpoint,
     caller::{Caller, Rejection},
-    discovery::{Discovered, invalid},
+    discovery::{Connection, Discovered, invalid},
+    publisher::Signer,
 };
 
 const CONNECTIONS_MAX: usize = 50;
@@ -33,6 +35,15 @@ const CONNECTIONS_MAX: usize = 50;
 const LOCK_TIMEOUT: Duration = Duration::from_secs(25);
 
 impl Endpoint {
+    pub(super) async fn discover(
+        &self,
+        connection: &Connection,
+        caller: &Caller,
+    ) -> Result<Discovered, Rejection> {
+        let known = known_skills(caller, self.store.position().await?.as_ref()).await?;
+        Ok(connection.discover(self, &known).await?)
+    }
+
     pub(super) async fn add(
         &self,
         found: Discovered,
@@ -40,9 +51,7 @@ impl Endpoint {
     ) -> Result<Option<Positions>, Rejection> {
         let _lock = self.lock().await?;
         let mut position = self.store.position().await?;
-        let installed = installed_skills(&caller, position.as_ref()).await?;
-        self.check_name(&found, &installed).await?;
-        let mut signer = self.publisher.signer(&caller, position.clone()).await?;
+        let (mut signer, installed) = self.check(&found, &caller, position.as_ref()).await?;
         let mut missing = found.manifests;
         missing.retain(|it| !is_installed(it, &installed));
         signer.ensure_trusted(&caller).await?;
@@ -70,7 +79,23 @@ impl Endpoint {
         Ok(position)
     }
 
-    /// A name is also free if exactly these tools are installed, but their connection is lost.
+    /// Fails if the connection cannot be added. Also returns the installed skills.
+    pub(super) async fn check(
+        &self,
+        found: &Discovered,
+        caller: &Caller,
+        position: Option<&Positions>,
+    ) -> Result<(Signer, Vec<SkillSummary>), Rejection> {
+        let known = known_skills(caller, position).await?;
+        let installed = only_installed(known.clone());
+        self.check_name(found, &installed).await?;
+        let owner = skills::publisher::owner(&known, found.name.as_str());
+        let signer = self.publisher.signer(caller, owner, position.cloned());
+        Ok((signer.await?, installed))
+    }
+
+    /// A name is also free if exactly these tools are installed but their connection is lost, or if its connection has no
+    /// installed tool left.
     async fn check_name(
         &self,
         found: &Discovered,
@@ -88,8 +113,13 @@ impl Endpoint {
             self.is_managed(&skill.key)
                 || others.any(|it| it.skill_key == skill.key && it.version != skill.version)
         };
-        if self.store.get(name).await?.is_some() || found.connected.file.skills.iter().any(is_taken)
-        {
+        let stored = self.store.get(name).await?;
+        let is_in_use = stored.is_some_and(|it| {
+            installed
+                .iter()
+                .any(|skill| it.skills.contains(&skill.skill_key))
+        });
+        if is_in_use || found.connected.file.skills.iter().any(is_taken) {
             let message = format!("a tool named `{name}` already exists: choose another name");
             return Err(invalid("name", message).into());
         }
@@ -104,9 +134,10 @@ impl Endpoint {
         let _lock = self.lock().await?;
         self.require_stored(&name).await?;
         let mut position = self.store.position().await?;
-        let skills = self.skills_of(&name).await?;
-        for installed in installed_skills(&caller, position.as_ref()).await? {
-            if skills.contains(&installed.skill_key) && !self.is_managed(&installed.skill_key) {
+        let mut skills = self.skills_of(&name).await?;
+        skills.retain(|it| !self.is_managed(it));
+        for installed in only_installed(known_skills(&caller, position.as_ref()).await?) {
+            if skills.contains(&installed.skill_key) {
                 let input = json!({
                     "skillKey": installed.skill_key, "version": installed.version,
                     "disabledBy": caller.principal.id, "reason": "its connection was removed",
@@ -115,6 +146,12 @@ impl Endpoint {
             }
         }
         self.store.delete(&name, position.as_ref()).await?;
+        if let Err(failure) = cancel_waiting(&caller, &skills).await {
+            tracing::debug!(
+                error = failure.chain(),
+                "the waiting calls of a removed connection fail once they are approved"
+            );
+        }
         Ok(position)
     }
 
@@ -143,18 +180,40 @@ impl Endpoint {
     }
 }
 
-async fn installed_skills(
+/// Lets their agents and approvers know at once, instead of after a vote that has no effect.
+async fn cancel_waiting(caller: &Caller, skills: &[SkillKey]) -> Result<(), Failure> {
+    let input = json!({ "all": true, "limit": LIMIT_MAX });
+    let waiting: Vec<ApprovalSummary> =
+        calls::all_items(&caller.api, OperationName::ApprovalList, input).await?;
+    for approval in waiting {
+        if approval.uses.is_some_and(|it| skills.contains(&it.key)) {
+            let input = json!({
+                "executionId": approval.execution_id, "cancelledBy": caller.principal.id,
+                "reason": "its tool was removed in the console",
+            });
+            match caller.command(OperationName::ExecutionCancel, &input).await {
+                Err(failure) if failure.status() != Some(409) => return Err(failure),
+                Ok(_) | Err(_) => {}
+            }
+        }
+    }
+    Ok(())
+}
+
+async fn known_skills(
     caller: &Caller,
     at_least: Option<&Positions>,
 ) -> Result<Vec<SkillSummary>, Rejection> {
-    let mut input = json!({ "limit": LIMIT_MAX });
+    let mut input = json!({ "includeDisabled": true, "limit": LIMIT_MAX });
     if let (Some(fields), Some(position)) = (input.as_object_mut(), at_least) {
         fields.insert("atLeast".to_owned(), json!(position));
     }
-    let mut skills: Vec<SkillSummary> =
-        calls::all_items(&caller.api, OperationName::SkillList, input).await?;
+    Ok(calls::all_items(&caller.api, OperationName::SkillList, input).await?)
+}
+
+fn only_installed(mut skills: Vec<SkillSummary>) -> Vec<SkillSummary> {
     skills.retain(|it| it.status == SkillStatus::Installed);
-    Ok(skills)
+    skills
 }
 
 fn is_installed(manifest: &SkillManifest, installed: &[SkillSummary]) -> bool {

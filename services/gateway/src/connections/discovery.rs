@@ -18,6 +18,7 @@ use contracts::{
     facts::facts_digest,
     ids::{ActionName, SkillKey},
     manifest::{DeclaredRisk, Effect, SkillManifest},
+    operations::skill::{SkillStatus, SkillSummary},
     problem::{Code, Problem},
     task::ASSUMED_READ,
 };
@@ -102,7 +103,12 @@ impl Connection {
         })
     }
 
-    pub async fn discover(&self, endpoint: &Endpoint) -> Result<Discovered, Problem> {
+    /// `known` includes the disabled skills.
+    pub async fn discover(
+        &self,
+        endpoint: &Endpoint,
+        known: &[SkillSummary],
+    ) -> Result<Discovered, Problem> {
         let name = self.name()?;
         let target = Target {
             credential: self.credential()?,
@@ -127,7 +133,7 @@ impl Connection {
         notes.extend(assumed.filter_map(|it| Some(format!("{}: {}", it.action?, it.message))));
         let described = json!([found.description, found.actions]);
         let digest = facts_digest(&(&self.url, &described));
-        let names = SkillIdentity::development(&name, digest);
+        let names = identity(&name, digest, known);
         skip_uninstallable(&mut found, &names).map_err(|error| invalid("url", error))?;
         let skipped = found.skipped.iter();
         notes.extend(skipped.map(|it| format!("{} is omitted: {}", it.name, it.reason)));
@@ -257,6 +263,23 @@ impl Connection {
             notes: notes.collect(),
             document: Some(document),
         })
+    }
+}
+
+/// Skips the versions that were disabled, so that their calls never run with the credential of a later connection.
+fn identity(name: &SkillKey, content: Digest, known: &[SkillSummary]) -> SkillIdentity {
+    let mut digest = content;
+    loop {
+        let identity = SkillIdentity::development(name, digest);
+        let is_disabled = |it: &SkillSummary| {
+            it.skill_key == *name
+                && it.version == identity.version
+                && it.status == SkillStatus::Disabled
+        };
+        if !known.iter().any(is_disabled) {
+            return identity;
+        }
+        digest = facts_digest(&digest);
     }
 }
 

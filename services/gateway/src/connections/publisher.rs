@@ -7,6 +7,7 @@ use std::{fs, path::PathBuf};
 
 use client::{calls, failure::Failure};
 use contracts::{
+    bundle::{DEVELOPMENT, TrustedPublisher},
     manifest::SkillManifest,
     operations::policy::GetOutput,
     position::Positions,
@@ -15,15 +16,16 @@ use contracts::{
 };
 use ed25519_dalek::SigningKey;
 use skills::{
-    key, publisher,
+    key,
+    publisher::{self, CONSOLE},
     signature::{self, Validity},
 };
 
-use super::caller::{Caller, Rejection};
+use super::{
+    caller::{Caller, Rejection},
+    discovery::invalid,
+};
 use crate::session_key::SessionKey;
-
-/// The publisher of the gateway's own key.
-const ID: &str = "console";
 
 pub struct Publisher {
     key_file: Option<PathBuf>,
@@ -33,6 +35,8 @@ pub struct Publisher {
 /// The key for one request.
 pub struct Signer {
     key: SigningKey,
+    /// The publisher for which to trust the key, if the policy does not trust it yet.
+    publisher: String,
     /// Absent if the caller may not read it.
     policy: Option<GetOutput>,
 }
@@ -45,28 +49,39 @@ impl Publisher {
         }
     }
 
-    /// Fails if the policy trusts no key of the gateway, and the caller cannot change that.
+    /// `owner` has installed a tool with this name before. Fails if the policy trusts no key of the gateway for it, and the
+    /// caller cannot change that.
     pub async fn signer(
         &self,
         caller: &Caller,
+        owner: Option<&str>,
         at_least: Option<Positions>,
     ) -> Result<Signer, Rejection> {
         let provided = self.provided_key();
         if let Err(denied) = caller.require(Grant::PolicyRead) {
-            let key = provided.ok_or(denied)?;
-            return Ok(Signer { key, policy: None });
+            return Ok(Signer {
+                key: provided.ok_or(denied)?,
+                publisher: DEVELOPMENT.to_owned(),
+                policy: None,
+            });
         }
         let policy = calls::policy(&caller.api, None, at_least).await?;
-        let is_trusted = |key: &SigningKey| publisher::of_key(&policy.bundle.trust, key).is_some();
+        let trust = &policy.bundle.trust;
+        let trusted = provided.and_then(|key| Some(publisher::trusted_key(trust, &key, owner)?.0));
+        let id = owner.unwrap_or(CONSOLE);
+        if trusted.is_none() && id != CONSOLE && !publisher::is_adoptable(trust, id) {
+            let message =
+                format!("this name belongs to a tool of the publisher `{id}`: choose another name");
+            return Err(invalid("name", message).into());
+        }
         let signer = Signer {
-            key: provided
-                .filter(is_trusted)
-                .unwrap_or_else(|| self.own.clone()),
+            key: trusted.unwrap_or_else(|| publisher::derive_key(&self.own, id)),
+            publisher: id.to_owned(),
             policy: Some(policy),
         };
         if signer.needs_trust() && !caller.principal.has(Grant::PolicyActivate) {
             let detail = format!(
-                "the policy does not trust tools from the console yet: someone with the grant `{}` must connect the first one",
+                "the policy does not trust this tool's signature yet: someone with the grant `{}` must connect it",
                 Grant::PolicyActivate
             );
             return Err(Problem::new(Code::Forbidden, detail).into());
@@ -81,31 +96,31 @@ impl Publisher {
 
 impl Signer {
     pub fn needs_trust(&self) -> bool {
-        let policy = self.policy.as_ref();
-        policy.is_some_and(|it| publisher::of_key(&it.bundle.trust, &self.key).is_none())
+        self.policy.is_some() && self.trusted().is_none()
     }
 
     /// Adds the key to the policy if necessary. Its earlier keys stay, because installed tools are signed with them.
     pub async fn ensure_trusted(&mut self, caller: &Caller) -> Result<(), Failure> {
-        let is_untrusted =
-            |it: &&mut GetOutput| publisher::of_key(&it.bundle.trust, &self.key).is_none();
-        let Some(policy) = self.policy.as_mut().filter(is_untrusted) else {
-            return Ok(());
-        };
-        publisher::add_key(&mut policy.bundle.trust, ID, &self.key);
-        let message = Some("Trust the tools that are connected in the console");
-        let based_on = Some(policy.summary.hash);
-        let activated =
-            calls::activate_policy(&caller.api, policy.bundle.clone(), based_on, message);
-        activated.await.map(drop)
+        if self.needs_trust()
+            && let Some(policy) = &mut self.policy
+        {
+            publisher::add_key(&mut policy.bundle.trust, &self.publisher, &self.key);
+            let message = Some("Trust the tools that are connected in the console");
+            let based_on = Some(policy.summary.hash);
+            calls::activate_policy(&caller.api, policy.bundle.clone(), based_on, message).await?;
+        }
+        Ok(())
     }
 
     pub fn sign(&self, manifest: &SkillManifest) -> Result<SkillManifest, Failure> {
-        let policy = self.policy.as_ref();
-        let trusted = policy.and_then(|it| publisher::of_key(&it.bundle.trust, &self.key));
-        let manifest =
-            trusted.map_or_else(|| manifest.clone(), |it| publisher::attribute(manifest, it));
+        let manifest = self
+            .trusted()
+            .map_or_else(|| manifest.clone(), |it| publisher::attribute(manifest, it));
         Ok(signature::sign(&manifest, &self.key, Validity::default())
             .map_err(anyhow::Error::new)?)
+    }
+
+    fn trusted(&self) -> Option<&TrustedPublisher> {
+        publisher::of_key(&self.policy.as_ref()?.bundle.trust, &self.key)
     }
 }

@@ -116,9 +116,10 @@ async fn export(host: Host, Path(name): Path<String>, headers: HeaderMap) -> Res
 
 async fn preview(host: Host, request: Request) -> Response {
     let (endpoint, caller, connection) = read(host, request).await?;
+    let found = endpoint.discover(&connection, &caller).await?;
     let position = endpoint.store.position().await?;
-    let signer = endpoint.publisher.signer(&caller, position).await?;
-    let mut preview = connection.discover(&endpoint).await?.preview;
+    let (signer, _) = endpoint.check(&found, &caller, position.as_ref()).await?;
+    let mut preview = found.preview;
     preview.changes_trust = signer.needs_trust();
     Ok(Json(json!(preview)))
 }
@@ -128,7 +129,7 @@ async fn add(host: Host, request: Request) -> Response {
     let Some(reviewed) = connection.reviewed else {
         return Err(invalid("reviewed", "specify the `digest` of a preview").into());
     };
-    let found = connection.discover(&endpoint).await?;
+    let found = endpoint.discover(&connection, &caller).await?;
     if found.preview.digest != reviewed {
         let message = "the server's tools have changed since the preview: review them again";
         return Err(invalid("reviewed", message).into());

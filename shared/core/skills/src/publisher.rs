@@ -1,12 +1,19 @@
 //! Relates a private key to the publishers that a policy trusts.
 
+use std::iter::once;
+
 use contracts::{
     bundle::{DEVELOPMENT, Trust, TrustedKey, TrustedPublisher},
+    canonical::Digest,
     manifest::SkillManifest,
+    operations::skill::{SkillStatus, SkillSummary},
 };
 use ed25519_dalek::SigningKey;
 
-use crate::key::{public_key_from_text, public_key_text};
+use crate::key::{keygen, public_key_from_text, public_key_text};
+
+/// The publisher of the tools that a gateway signs with its own key.
+pub const CONSOLE: &str = "console";
 
 /// Returns the publisher for which `key` is trusted.
 pub fn of_key<'a>(trust: &'a Trust, key: &SigningKey) -> Option<&'a TrustedPublisher> {
@@ -16,6 +23,40 @@ pub fn of_key<'a>(trust: &'a Trust, key: &SigningKey) -> Option<&'a TrustedPubli
         .publishers
         .iter()
         .find(|it| it.keys.iter().any(is_own))
+}
+
+/// Returns the key with which the holder of `key` signs for the publisher `id`, because a key can have only one publisher.
+pub fn derive_key(key: &SigningKey, id: &str) -> SigningKey {
+    let parts = [b"publisher key".as_slice(), key.as_bytes(), id.as_bytes()];
+    keygen(*Digest::of_parts(parts).bytes())
+}
+
+/// Returns `key` or a key that derives from it, whichever is trusted for the tools of `owner`, and its publisher.
+pub fn trusted_key<'a>(
+    trust: &'a Trust,
+    key: &SigningKey,
+    owner: Option<&str>,
+) -> Option<(SigningKey, &'a TrustedPublisher)> {
+    let mut keys = once(key.clone()).chain(owner.map(|id| derive_key(key, id)));
+    keys.find_map(|key| {
+        let publisher = of_key(trust, &key).filter(|it| owner.is_none_or(|id| it.id == id))?;
+        Some((key, publisher))
+    })
+}
+
+/// Returns the publisher that has installed `key`, which is the only one that can install it again.
+pub fn owner<'a>(skills: &'a [SkillSummary], key: &str) -> Option<&'a str> {
+    let was_installed = |it: &&SkillSummary| {
+        it.skill_key.as_str() == key
+            && matches!(it.status, SkillStatus::Installed | SkillStatus::Disabled)
+    };
+    skills.iter().find(was_installed)?.publisher.as_deref()
+}
+
+/// Returns whether an administrator's key may join a trusted publisher, in order to continue its tools. The keys of these
+/// publishers were generated for one installation, and do not move with its tools.
+pub fn is_adoptable(trust: &Trust, id: &str) -> bool {
+    [DEVELOPMENT, CONSOLE].contains(&id) && trust.publishers.iter().any(|it| it.id == id)
 }
 
 /// Trusts `key` for the publisher `id`. A workspace for development stays one.

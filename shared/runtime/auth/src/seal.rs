@@ -86,7 +86,7 @@ impl Seal {
         &self.fingerprints
     }
 
-    /// Returns the private key with which the gateway signs the tools of the console. It derives from the first key.
+    /// Returns the secret from which the gateway derives its signing keys. It changes with the first key.
     pub const fn publisher_seed(&self) -> [u8; 32] {
         self.publisher_seed
     }

@@ -27,6 +27,7 @@ pub fn describe(service: &str, session_key: Option<&Seal>) -> ReplicaStatus {
         channels: None,
         channel_secrets: None,
         missing_destinations: None,
+        credential_keys: None,
         backup: None,
     }
 }

@@ -12,9 +12,6 @@ const RETRY_FOR: Duration = Duration::from_secs(10);
 const FIRST_DELAY: Duration = Duration::from_millis(5);
 const DELAY_MAX: Duration = Duration::from_millis(320);
 
-/// A deletion is an empty entry, which the broker then removes.
-const DELETION_LIFETIME: Duration = Duration::from_mins(1);
-
 #[derive(Clone)]
 pub struct Broker {
     pub entries: SharedEntries,
@@ -58,6 +55,9 @@ impl Broker {
     }
 
     /// Each replacement other than a deletion must have unique bytes, by which a write without a response is recognized.
+    ///
+    /// A deletion is an empty entry, and must last as long as the value would have. After a crash, the broker rebuilds its
+    /// index from the stored messages, and would otherwise find that value again.
     pub async fn update<R>(
         &self,
         key: &str,
@@ -74,11 +74,6 @@ impl Broker {
             let (replacement, result) = edit(&stored.value)?;
             let Some(bytes) = replacement else {
                 return Ok(result);
-            };
-            let lifetime = if bytes.is_empty() {
-                Some(DELETION_LIFETIME)
-            } else {
-                lifetime
             };
             let writing = self
                 .entries

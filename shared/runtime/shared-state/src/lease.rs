@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use bytes::Bytes;
 use futures::StreamExt as _;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 use tokio_util::sync::CancellationToken;
@@ -37,10 +38,16 @@ impl Lease {
             broker,
             key,
         };
+        let mut seen: Option<(Bytes, Instant)> = None;
         let claimed_at = loop {
             let started_at = Instant::now();
-            if lease.claim().await? {
+            // A broker that has crashed can recover an old lease, and then never expire it.
+            let abandoned = seen.as_ref().filter(|it| it.1.elapsed() > LIFETIME);
+            let Err(other) = lease.claim(abandoned.map(|it| &it.0)).await? else {
                 break started_at;
+            };
+            if seen.as_ref().is_none_or(|it| it.0 != other) {
+                seen = Some((other, Instant::now()));
             }
             let _ = timeout(SILENCE_MAX, changes.next()).await;
         };
@@ -62,27 +69,30 @@ impl Lease {
             sleep(RENEWAL_INTERVAL).await;
             let started_at = Instant::now();
             let expires_at = claimed_at + LIFETIME;
-            match timeout_at(expires_at, self.claim()).await {
-                Ok(Ok(true)) if started_at < expires_at => claimed_at = started_at,
+            match timeout_at(expires_at, self.claim(None)).await {
+                Ok(Ok(Ok(()))) if started_at < expires_at => claimed_at = started_at,
                 Ok(Err(_)) if Instant::now() + RENEWAL_INTERVAL < expires_at => {}
                 Ok(_) | Err(_) => return,
             }
         }
     }
 
-    /// Takes or renews the lease. Returns `false` if another holder has it.
-    async fn claim(&self) -> Result<bool, StoreError> {
+    /// Takes or renews the lease, also if it is `abandoned`. The inner error is the entry of another holder.
+    async fn claim(&self, abandoned: Option<&Bytes>) -> Result<Result<(), Bytes>, StoreError> {
         let claim = |stored: &[u8]| {
-            let is_free = stored.is_empty() || self.is_own(stored);
-            let renewal = || format!("{} {}", self.holder, self.broker.entries.unique_id());
-            Ok((is_free.then(|| renewal().into()), is_free))
+            if stored.is_empty() || self.is_own(stored) || abandoned.is_some_and(|it| it == stored)
+            {
+                let renewal = format!("{} {}", self.holder, self.broker.entries.unique_id());
+                return Ok((Some(renewal.into()), Ok(())));
+            }
+            Ok((None, Err(Bytes::copy_from_slice(stored))))
         };
         self.broker.update(&self.key, Some(LIFETIME), claim).await
     }
 
     async fn release(&self) {
-        let release = |stored: &[u8]| Ok((self.is_own(stored).then(bytes::Bytes::new), ()));
-        if let Err(error) = self.broker.update(&self.key, None, release).await {
+        let release = |stored: &[u8]| Ok((self.is_own(stored).then(Bytes::new), ()));
+        if let Err(error) = self.broker.update(&self.key, Some(LIFETIME), release).await {
             tracing::debug!(%error, "a lease was not released, and will expire");
         }
     }

@@ -133,7 +133,8 @@ impl Store {
     /// Changes a value atomically. `edit` runs again if another replica has changed it meanwhile. If the broker's
     /// response was also lost, its first result may already be part of that value.
     ///
-    /// The broker removes a value that was last changed `lifetime` ago. A directory keeps it, so readers must check its age.
+    /// The broker removes a value that was last changed `lifetime` ago, which must be the same for every change of a key. A
+    /// directory keeps it, and so can a broker that has crashed, so readers must check its age.
     pub async fn update<T: Serialize + DeserializeOwned, R>(
         &self,
         key: &str,

@@ -1,8 +1,9 @@
 //! Shared state in a real broker, with the permissions that `broker-config` generates.
 #![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 
+use base64::{Engine as _, engine::general_purpose::STANDARD};
 use futures::future::join_all;
 use journal::{
     broker::{Durability, ServerConfig, User},
@@ -167,4 +168,45 @@ async fn no_user_can_have_an_entry_delivered_unchanged() {
             assert!(!client.may_publish(&subject).await, "{user}: {subject}");
         }
     }
+}
+
+/// After a crash, the broker finds a replaced value again once the entry that replaced it has expired.
+#[tokio::test]
+async fn a_deletion_lasts_as_long_as_its_value_would_have() {
+    let server = broker().await;
+    let store = replica(&server.url()).await;
+    let client = UserClient::connect(&server.url(), "gateway", PASSWORD, "_INBOX_gateway").await;
+    for (key, lifetime, header) in [
+        ("lasting", None, None),
+        ("brief", Some(Duration::from_hours(1)), Some("3600")),
+    ] {
+        for value in [Some(1), None] {
+            store.update(key, lifetime, |it| *it = value).await.unwrap();
+        }
+        let query = json!({ "last_by_subj": Scope::gateway().entry(key) }).to_string();
+        let stored = client
+            .request("$JS.API.STREAM.MSG.GET.CP_SHARED", &[], query.into())
+            .await;
+        let stored: Value = serde_json::from_slice(&stored.unwrap().payload).unwrap();
+        let headers = STANDARD
+            .decode(stored["message"]["hdrs"].as_str().unwrap())
+            .unwrap();
+        let headers = String::from_utf8(headers).unwrap();
+        assert_eq!(
+            headers.lines().find_map(|it| it.strip_prefix("Nats-TTL: ")),
+            header
+        );
+    }
+}
+
+#[tokio::test]
+async fn a_lease_that_the_broker_never_expires_passes_on() {
+    let server = broker().await;
+    let store = replica(&server.url()).await;
+    store
+        .put("turn.lock", &json!("a holder that has died"))
+        .await
+        .unwrap();
+    let _lock = store.lock("turn").await.unwrap();
+    assert_eq!(store.get::<String>("turn.lock").await.unwrap(), None);
 }

@@ -2537,6 +2537,11 @@ export interface ReplicaStatus {
   channelSecrets?: Record<string, string>;
   /** The applied channels. Set only for a gateway that has a copy of this workspace's project. */
   channels?: Record<string, ToolStatus>;
+  /**
+   * A short fingerprint of each credentials key, starting with the one that encrypts. Set only for a gateway of this
+   * workspace, and empty if it was given none.
+   */
+  credentialKeys?: string[];
   host: string;
   /**
    * The applied destinations that this replica cannot use, with the reasons. Set only for a notifier that has a copy of
@@ -2552,7 +2557,7 @@ export interface ReplicaStatus {
 export interface RunnerStatus {
   /**
    * A short fingerprint of each credentials key, starting with the one that encrypts. Set only if a tool has personal
-   * accounts.
+   * accounts, or was connected in the console.
    */
   credentialKeys?: string[];
   host: string;

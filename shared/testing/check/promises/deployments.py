@@ -252,6 +252,7 @@ class Services(Deployment):
         self.run("controlplane", "check", "--project", str(self.checkout / "controlplane.yaml"))
         doctor = subprocess.run(["controlplane", "doctor"], env=self.env, capture_output=True, text=True, check=False)
         expect("no policy is active" in doctor.stdout, "`doctor` misses that there is no policy", doctor.stdout)
+        expect(self.command("status")["lacksPolicy"], "`status` misses that there is no policy")
         policy = self.scratch / "policy"
         self.command("policy", "default", "--write", str(policy))
         keys = [{"publicKey": self.command("skill", "keygen", "--out", self.key)["publicKey"]}]

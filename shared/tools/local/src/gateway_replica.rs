@@ -251,6 +251,10 @@ impl Replica {
                 .channels
                 .as_ref()
                 .and_then(AppliedChannels::secret_fingerprints),
+            credential_keys: self
+                .connections
+                .as_ref()
+                .map_or(Some(Vec::new()), |it| it.key_fingerprints()),
             ..self.status.clone()?
         })
     }

@@ -55,6 +55,9 @@ pub async fn run(
 ) -> Result<(), Failure> {
     let key = Arc::new(SessionKey::read(&settings.session_key)?);
     let credentials_key = settings.credentials_key.clone().map(KeyFile::provided);
+    if let Some(key) = &credentials_key {
+        key.check().map_err(|it| Failure::Usage(it.to_string()))?;
+    }
     let credentials_key = credentials_key.map(Arc::new);
     let api = Api::token_client(&settings.context, "")?;
     let address = Address::new(&settings.url, None)

@@ -142,10 +142,11 @@ impl Runner {
     fn report(&mut self) -> RunnerStatus {
         let mut tools: BTreeMap<_, _> = self.connections.failures().collect();
         tools.extend(self.tools.statuses());
-        let has_accounts = tools.keys().any(|it| self.copy.is_personal(it));
+        let needs_key =
+            !self.connections.is_empty() || tools.keys().any(|it| self.copy.is_personal(it));
         let status = RunnerStatus {
             host: self.host.clone(),
-            credential_keys: has_accounts
+            credential_keys: needs_key
                 .then(|| bridge::store::Store::from_environment().key_fingerprints()),
             tools,
             places: self.copy.places(),

@@ -226,20 +226,25 @@ pub(crate) fn stranded(
     workspace: &Workspace,
 ) -> BTreeMap<ExecutionId, SkillKey> {
     let mut stranded = BTreeMap::new();
-    for (name, tool) in Record::of(&workspace.bundle).tools {
+    let recorded = Record::of(&workspace.bundle).tools;
+    // A new entry can replace a tool from the console, or from a bridge.
+    let names: BTreeSet<_> = recorded.keys().chain(project.file.tools.keys()).collect();
+    for name in names {
+        let is_own = |key: &SkillKey| match recorded.get(name) {
+            Some(tool) => tool.skills.contains(key),
+            None => key == name || domain::skill::part_number(name, key.as_str()).is_some(),
+        };
         let pending = workspace
             .approvals
             .iter()
             .filter_map(|it| Some((it.execution_id, it.uses.as_ref()?)));
-        let pending: Vec<_> = pending
-            .filter(|it| tool.skills.contains(&it.1.key))
-            .collect();
+        let pending: Vec<_> = pending.filter(|it| is_own(&it.1.key)).collect();
         if pending.is_empty() {
             continue;
         }
         let version = project
             .entries()
-            .find(|it| *it.name == name)
+            .find(|it| it.name == name)
             .and_then(|it| Some(it.skills().ok()?.version));
         stranded.extend(
             pending

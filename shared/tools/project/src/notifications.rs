@@ -1,6 +1,9 @@
 //! The destinations that a project defines: its `notifications`, and the `approvals` of its Slack channels.
 
-use std::{collections::BTreeMap, path::Path};
+use std::{
+    collections::BTreeMap,
+    path::{Path, PathBuf},
+};
 
 use channels::settings::{self, Settings};
 use contracts::{
@@ -65,6 +68,23 @@ pub fn written(project: &Project, name: &DestinationName) -> Option<Value> {
     let mut definition = Value::Object(fields.clone());
     resolve_files(&mut definition, &project.root);
     (!fields.is_empty()).then_some(definition)
+}
+
+/// Returns the files that the entries under `notifications` refer to.
+pub fn files(project: &Project) -> Vec<PathBuf> {
+    fn collect(settings: &Value, files: &mut Vec<PathBuf>) {
+        for (name, value) in settings.as_object().into_iter().flatten() {
+            match value.as_str() {
+                Some(path) if name == "file" || name.ends_with("File") => files.push(path.into()),
+                Some(_) | None => collect(value, files),
+            }
+        }
+    }
+    let mut files = Vec::new();
+    for entry in project.file.notifications.values() {
+        collect(&Value::Object(entry.destination.clone()), &mut files);
+    }
+    files.iter().map(|it| project.root.join(it)).collect()
 }
 
 /// The notifier needs only this one of the channels' secrets.

@@ -5,11 +5,13 @@
 //! | `tools/<name>` | A [`Stored`] connection |
 //! | `parts/<name>/<digest>-<index>` | A piece of its tools or its document, which can exceed the size of an entry |
 //! | `revision` | Changes after each change of a connection, which wakes the runners |
+//! | `position` | The log position of a recent change |
 
 use std::{
     collections::{BTreeMap, BTreeSet},
     io::{Read as _, Write as _},
     sync::Arc,
+    time::Duration,
 };
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
@@ -29,6 +31,10 @@ use crate::{
 
 const TOOLS: &str = "tools/";
 const REVISION: &str = "revision";
+const POSITION: &str = "position";
+
+/// Every projector has read that far by then. A position must not outlast its log, which a restore can replace.
+const POSITION_LIFETIME: Duration = Duration::from_mins(10);
 
 /// Two base64 encodings make a part 1.8 times as large.
 const PART_BYTES: usize = contracts::shared_state::ENTRY_BYTES_MAX / 2;
@@ -53,13 +59,6 @@ pub struct Stored {
 struct Content {
     digest: Digest,
     parts: usize,
-}
-
-#[derive(Default, Serialize, Deserialize)]
-struct Revision {
-    number: u64,
-    /// The log position of the last installation or removal.
-    position: Option<Positions>,
 }
 
 impl Connections {
@@ -94,14 +93,12 @@ impl Connections {
 
     /// Returns `None` if nothing was ever stored with this key.
     pub async fn revision(&self) -> Result<Option<u64>, StoreError> {
-        let revision: Option<Revision> = self.store.get(REVISION).await?;
-        Ok(revision.map(|it| it.number))
+        self.store.get(REVISION).await
     }
 
-    /// Returns a log position that includes every change of a connection.
+    /// Returns a log position that includes every recent change of a connection.
     pub async fn position(&self) -> Result<Option<Positions>, StoreError> {
-        let revision: Option<Revision> = self.store.get(REVISION).await?;
-        Ok(revision.and_then(|it| it.position))
+        self.store.get(POSITION).await
     }
 
     pub async fn names(&self) -> Result<BTreeSet<SkillKey>, StoreError> {
@@ -204,15 +201,18 @@ impl Connections {
     }
 
     async fn announce(&self, position: Option<&Positions>) -> Result<(), StoreError> {
-        let advance = |stored: &mut Option<Revision>| {
-            let revision = stored.get_or_insert_default();
-            revision.number += 1;
-            if let Some(position) = position {
-                let known = revision.position.get_or_insert_with(Positions::start);
-                known.advance_to(position);
-            }
-        };
-        self.store.update(REVISION, None, advance).await
+        if let Some(position) = position {
+            let advance = |stored: &mut Option<Positions>| {
+                stored
+                    .get_or_insert_with(Positions::start)
+                    .advance_to(position);
+            };
+            self.store
+                .update(POSITION, Some(POSITION_LIFETIME), advance)
+                .await?;
+        }
+        let increment = |stored: &mut Option<u64>| *stored.get_or_insert_default() += 1;
+        self.store.update(REVISION, None, increment).await
     }
 
     async fn write(&self, name: &SkillKey, bytes: &[u8]) -> Result<Content, StoreError> {

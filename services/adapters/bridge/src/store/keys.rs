@@ -47,6 +47,11 @@ impl KeyFile {
         self.read()?.ok_or_else(|| self.invalid())
     }
 
+    /// Fails if the file is invalid, or was provided and cannot be read.
+    pub fn check(&self) -> Result<(), StoreError> {
+        self.read().map(drop)
+    }
+
     pub fn has_several(&self) -> Result<bool, StoreError> {
         let text = self.text()?.unwrap_or_default();
         Ok(text.lines().filter(|it| !it.trim().is_empty()).count() > 1)

@@ -30,12 +30,12 @@ type Changed = { position: string | undefined };
 const send = <T>(method: string, path: string, body?: object) =>
   request(method, path, body) as Promise<unknown> as Promise<T>;
 
-/** Returns `undefined` if this installation cannot host connections. An ingress without a gateway returns 502. */
+/** Returns `undefined` if this installation cannot host connections. */
 export async function listConnections(): Promise<Connection[] | undefined> {
   try {
     return (await send<{ items: Connection[] }>('GET', '/connections')).items;
   } catch (error) {
-    if (error instanceof ApiError && [403, 404, 502].includes(error.status)) return undefined;
+    if (error instanceof ApiError && [403, 404].includes(error.status)) return undefined;
     throw error;
   }
 }

@@ -1,6 +1,7 @@
 import { useEffect } from 'preact/hooks';
 import { get } from '../api/client';
 import type { ServiceHealth } from '../api/types';
+import { checkedIn, reportedProblems } from '../model/health';
 import { sentenceCase, type Tone } from '../model/labels';
 import { EmptyState, ErrorState, Skeleton, useLoad } from '../parts/load';
 import { PageHeader } from '../parts/page-header';
@@ -32,16 +33,25 @@ export function Health() {
   }, [reload]);
   const services = value?.services ?? [];
   const unhealthy = services.filter((service) => healthLabel(service).tone === 'failed').length;
+  const problems = reportedProblems(value ?? {});
   const verdict =
     unhealthy > 0
       ? `${unhealthy === 1 ? '1 service needs' : `${unhealthy} services need`} attention.`
-      : 'All services are running.';
+      : problems.length > 0
+        ? 'The services below are running, but there are problems.'
+        : 'All services below are running.';
+  const hosts = checkedIn(value ?? {}).map(([service, names]) => `${service} on ${names.join(' and ')}`);
   return (
     <>
       <PageHeader title="Health" description={value && verdict} />
       {error !== undefined && !isLoading && <ErrorState error={error} retry={reload} />}
       {!value && isLoading && <Skeleton rows={5} />}
       {value && services.length === 0 && <EmptyState title="No services found" />}
+      {problems.map((problem) => (
+        <p key={problem} class="note note-failed">
+          <Message text={problem} />
+        </p>
+      ))}
       <ul class="services">
         {services.map((service) => (
           <li key={service.service}>
@@ -81,6 +91,12 @@ export function Health() {
           </li>
         ))}
       </ul>
+      {hosts.length > 0 && (
+        <p class="note">
+          These have checked in: {hosts.join(', ')}. To check the gateways, the tools and the backup, run{' '}
+          <code>controlplane doctor</code>.
+        </p>
+      )}
     </>
   );
 }

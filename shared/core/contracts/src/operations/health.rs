@@ -59,7 +59,7 @@ message! {
         places: BTreeMap<String, BTreeSet<String>>,
     }, optional {
         /// A short fingerprint of each credentials key, starting with the one that encrypts. Set only if a tool has
-        /// personal accounts.
+        /// personal accounts, or was connected in the console.
         credential_keys: Vec<String>,
     }
 
@@ -77,6 +77,9 @@ message! {
         /// The applied destinations that this replica cannot use, with the reasons. Set only for a notifier that has a copy
         /// of this workspace's project.
         missing_destinations: BTreeMap<DestinationName, String>,
+        /// A short fingerprint of each credentials key, starting with the one that encrypts. Set only for a gateway of this
+        /// workspace, and empty if it was given none.
+        credential_keys: Vec<String>,
         /// Set only for a projector.
         backup: BackupReport,
     }

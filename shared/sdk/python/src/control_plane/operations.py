@@ -2492,6 +2492,9 @@ class ReplicaStatus(TypedDict):
     channelSecrets: NotRequired[dict[str, str]]
     # The applied channels. Set only for a gateway that has a copy of this workspace's project.
     channels: NotRequired[dict[str, ToolStatus]]
+    # A short fingerprint of each credentials key, starting with the one that encrypts. Set only for a gateway of this
+    # workspace, and empty if it was given none.
+    credentialKeys: NotRequired[list[str]]
     host: str
     # The applied destinations that this replica cannot use, with the reasons. Set only for a notifier that has a copy
     # of this workspace's project.
@@ -2505,7 +2508,7 @@ class RunnerStatus(TypedDict):
     """What a runner reports about itself."""
 
     # A short fingerprint of each credentials key, starting with the one that encrypts. Set only if a tool has personal
-    # accounts.
+    # accounts, or was connected in the console.
     credentialKeys: NotRequired[list[str]]
     host: str
     # The absolute paths of the project (`.`), the home directory (`~`) and the credential store on that host.

@@ -162,6 +162,24 @@ async fn an_error_page_of_a_proxy_means_that_the_control_plane_is_unreachable() 
 }
 
 #[tokio::test]
+async fn an_ingress_without_a_gateway_is_reported() {
+    let health =
+        json!({ "services": [], "runners": [{ "host": "n1", "tools": {}, "places": {} }] });
+    let routes = Router::new()
+        .route(
+            "/v1/health.get",
+            axum::routing::post(async move || Json(health)),
+        )
+        .fallback(async || StatusCode::BAD_GATEWAY);
+    let url = format!("http://{}", listen(routes).await);
+    let api = client::api::TokenClient::new(client(), url.clone(), url);
+    let api = api.assume("admin".parse().unwrap(), "demo".parse().unwrap());
+    let findings = ops::doctor::services::findings(&api).await.unwrap();
+    assert_eq!(findings[0].state, ops::doctor::finding::State::Wrong);
+    assert!(findings[0].text.contains("cannot reach a gateway"));
+}
+
+#[tokio::test]
 async fn hop_by_hop_headers_are_not_forwarded() {
     let (url, _) = gateway(nowhere().await, service("projector").await).await;
     let request = client()

@@ -42,6 +42,7 @@ struct Report {
     url: String,
     workspace: String,
     project: Option<Status>,
+    lacks_policy: bool,
     /// Whether only the restrictions of an edit are in effect.
     has_incomplete_edit: bool,
     tools: BTreeMap<SkillKey, Tools>,
@@ -51,7 +52,7 @@ struct Report {
     services: Vec<Finding>,
     channels: Vec<Finding>,
     notifications: Vec<Finding>,
-    /// Absent if the context has no access to the log.
+    /// Absent if the caller can reach neither the log nor the projectors' reports.
     backup: Option<Finding>,
     /// Each of these is absent if the caller may not read it.
     trial: Option<BTreeSet<String>>,
@@ -136,7 +137,11 @@ async fn print_report(global: &GlobalArgs) -> Result<(), Failure> {
     } else {
         None
     };
-    let policy = calls::policy(api, None, None).await.ok();
+    let policy = calls::policy(api, None, None).await;
+    let lacks_policy = policy
+        .as_ref()
+        .is_err_and(|it| it.has_code(contracts::problem::Code::PolicyNotFound));
+    let policy = policy.ok();
     let bundle = policy.as_ref().map(|it| &it.bundle);
     let record = bundle.map(Record::of).unwrap_or_default();
     for (key, tools) in &mut tools {
@@ -148,6 +153,7 @@ async fn print_report(global: &GlobalArgs) -> Result<(), Failure> {
         url: api.console_url(""),
         workspace: api.workspace.to_string(),
         project: saved.map(|it| it.current(&data, bundle)),
+        lacks_policy,
         has_incomplete_edit: bundle.is_some_and(|it| it.pending.is_some()),
         tools,
         runners: runners::list(api).await,
@@ -210,6 +216,10 @@ impl Report {
         } else if self.has_incomplete_edit {
             let text = format!("an edit is incomplete, but {IN_EFFECT}: see `controlplane diff`");
             lines.push(screen.waiting(&screen.labeled("project", &text)));
+        }
+        if self.lacks_policy {
+            let text = "no policy is active, so everything is denied: run `controlplane apply`";
+            lines.push(screen.waiting(&screen.labeled("policy", text)));
         }
         if let Some(warning) = self
             .trial

@@ -83,6 +83,10 @@ impl Connections {
         (connection.recorded == *wanted).then(|| Server::Bridge(connection.file.clone()))
     }
 
+    pub fn is_empty(&self) -> bool {
+        self.loaded.is_empty()
+    }
+
     pub fn failures(&self) -> impl Iterator<Item = (SkillKey, ToolStatus)> {
         self.loaded.iter().filter_map(|(name, it)| {
             let status = ToolStatus::because(ToolState::Failed, it.as_ref().err()?);

@@ -41,7 +41,15 @@ pub(super) async fn restore(
     directory: &Directory,
     store: Option<&Connections>,
 ) -> anyhow::Result<()> {
-    let servers: Servers = read_json(&directory.connections().join(SERVERS))?.unwrap_or_default();
+    if let Some(store) = store
+        && store.revision().await.is_ok_and(|it| it.is_some())
+    {
+        return Ok(());
+    }
+    let servers = read_json(&directory.connections().join(SERVERS));
+    let servers: Servers = servers
+        .context("repair or delete their copy")?
+        .unwrap_or_default();
     if servers.is_empty() {
         return Ok(());
     }
@@ -63,7 +71,16 @@ pub(super) async fn restore(
             connections.insert(name, connected);
         }
     }
-    Ok(store.put_all(&connections).await?)
+    store.put_all(&connections).await?;
+    for name in connections.keys() {
+        // Releases before 0.4.0 left the address there.
+        let _ = fs::remove_file(
+            directory
+                .run()
+                .join(format!("connection-{name}.bridge.json")),
+        );
+    }
+    Ok(())
 }
 
 /// Updates the copy, and starts the runner once there is a connection.

@@ -40,6 +40,7 @@ use project::{
     apply::Applier,
     changes::{self, Change},
     loaded::Project,
+    notifications,
     plan::Plan,
     restrictions,
     workspace::{Location, Workspace},
@@ -127,6 +128,15 @@ impl Startup {
             watch,
         })
     }
+}
+
+/// Includes the secrets that are missing, because they keep the file from being applied.
+fn watched_paths(project: &Project) -> Vec<PathBuf> {
+    let mut paths = notifications::files(project);
+    paths.extend(project.tool_secret_files());
+    paths.retain(|it| !it.exists());
+    paths.extend(project.referenced_paths());
+    paths
 }
 
 pub(super) fn selected_file(args: &Args) -> PathBuf {
@@ -286,7 +296,7 @@ impl<'a> Reloader<'a> {
         self.confirmations.withdraw().await?;
         let mut project = checked.map_or_else(|| Project::load(&self.file), Ok)?;
         self.text = Some(project.source.digest());
-        self.watch.set_referenced(project.referenced_paths());
+        self.watch.set_referenced(watched_paths(&project));
         self.watch
             .set_code(project.function_directories().into_values().collect());
         let result = Box::pin(self.apply_project(&mut project, consent)).await;

@@ -57,7 +57,7 @@ fn compare_keys(runners: &[RunnerStatus]) -> Option<Finding> {
     with_keys().find_map(|(writer, keys)| {
         let key = keys.first()?;
         let (reader, _) = with_keys().find(|it| !it.1.contains(key))?;
-        let text = format!("the runner on {reader} lacks the credentials key of the runner on {writer}, so it cannot use the personal accounts that were connected there");
+        let text = format!("the runner on {reader} lacks the credentials key of the runner on {writer}, so it cannot use the same accounts and connections");
         Some(Finding::problem(sanitize_text(&text), "give all runners the same `CONTROL_PLANE_CREDENTIALS_KEY_FILE`"))
     })
 }

@@ -1,14 +1,18 @@
-//! Reports the services of which no replica is connected to the broker, and replicas with different session keys. It needs only the API.
+//! Reports the services of which no replica is connected to the broker, an unreachable gateway, and replicas with different
+//! session keys. It needs only the API.
 
 use std::{collections::BTreeMap, time::Duration};
 
 use client::api::Api;
 use contracts::{
     event::Service,
-    operations::health::{GetOutput, ReplicaStatus, ServiceHealth, ServiceState},
+    operations::health::{GetOutput, ReplicaStatus, RunnerStatus, ServiceHealth, ServiceState},
     registry::OperationName,
+    runner::GATEWAY,
+    shared_state::CREDENTIALS_KEY_VARIABLE,
     wording::sanitize_text,
 };
+use serde::de::IgnoredAny;
 use serde_json::json;
 use tokio::time::timeout;
 
@@ -27,12 +31,18 @@ pub async fn findings(api: &Api) -> Result<Vec<Finding>, Finding> {
     );
     let cause = match health.await {
         Ok(Ok(health)) => {
-            let keys = compare_keys(health.replicas.as_deref().unwrap_or_default());
+            let replicas = health.replicas.as_deref().unwrap_or_default();
+            let keys = compare_keys(replicas);
+            let runners = health.runners.unwrap_or_default();
+            let credential_keys = compare_credential_keys(replicas, &runners);
+            let gateway = probe_gateway(api, !runners.is_empty()).await;
             return Ok(health
                 .services
                 .iter()
                 .filter_map(evaluate)
                 .chain(keys)
+                .chain(credential_keys)
+                .chain(gateway)
                 .collect());
         }
         Ok(Err(failure)) if failure.status().is_none_or(|it| it < 500) => return Ok(Vec::new()),
@@ -45,6 +55,46 @@ pub async fn findings(api: &Api) -> Result<Vec<Finding>, Finding> {
         ),
         "check that the broker and the projector are running",
     ))
+}
+
+/// Every gateway and runner must be able to decrypt the connections that any gateway stores.
+pub fn compare_credential_keys(
+    replicas: &[ReplicaStatus],
+    runners: &[RunnerStatus],
+) -> Option<Finding> {
+    let gateways: Vec<_> = replicas
+        .iter()
+        .filter_map(|it| Some((GATEWAY, &it.host, it.credential_keys.as_ref()?)))
+        .collect();
+    let runners = runners.iter();
+    let runners = runners.filter_map(|it| Some(("runner", &it.host, it.credential_keys.as_ref()?)));
+    let readers: Vec<_> = gateways.iter().copied().chain(runners).collect();
+    gateways.iter().find_map(|(_, writer, keys)| {
+        let key = keys.first()?;
+        let (service, reader, _) = readers.iter().find(|it| !it.2.contains(key))?;
+        let text = format!(
+            "the {service} on {reader} lacks the credentials key of the gateway on {writer}, so tools from the console can fail"
+        );
+        let advice = format!("give all gateways and runners the same `{CREDENTIALS_KEY_VARIABLE}`");
+        Some(Finding::problem(sanitize_text(&text), advice))
+    })
+}
+
+/// The broker cannot tell whether there should be a gateway, but an ingress that has routes for one can.
+async fn probe_gateway(api: &Api, has_runners: bool) -> Option<Finding> {
+    let probe = api.get::<IgnoredAny>("/.well-known/oauth-protected-resource");
+    let failure = timeout(TIMEOUT, probe).await.ok()?.err()?;
+    if !matches!(failure.status(), Some(502..=504)) {
+        return None;
+    }
+    let text = "the ingress cannot reach a gateway, so MCP clients and channels get no response";
+    let advice = "start `controlplane service gateway`, or remove its routes from the ingress";
+    // An installation without a project may have copied the example ingress, and need no gateway.
+    Some(if has_runners {
+        Finding::problem(text, advice)
+    } else {
+        Finding::warning(text, advice)
+    })
 }
 
 /// Returns none if the caller may not ask.

@@ -112,7 +112,7 @@ pub fn evaluate(skills: &Skills) -> Vec<Finding> {
     if !unserved.is_empty() {
         findings.push(Finding::problem(
             format!("no worker is connected for {}", unserved.join(", ")),
-            "start the worker, or `controlplane service runner` for a project; if it is running, check that `broker-config --serves` includes its entry point, and its log for authentication errors",
+            "start the worker, or `controlplane service runner` for a project; if it is running, check that `broker-config --serves` includes its entry point, and its log for authentication errors; after a restore, connect a tool from the console again",
         ));
     }
     if !unreported.is_empty() {

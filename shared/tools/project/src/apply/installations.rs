@@ -19,9 +19,6 @@ impl<H: Host> Applier<'_, H> {
     ) -> Result<(Vec<SkillManifest>, Vec<SkillManifest>), Failure> {
         let trust = &self.workspace.bundle.trust;
         let mut lowerings = Vec::new();
-        if trust.is_development() {
-            return Ok((lowerings, manifests));
-        }
         // The edit may itself remove another cause.
         let is_conclusive = *trust == self.plan.bundle.trust && work.removed_skills.is_empty();
         let mut others = Vec::new();
@@ -40,7 +37,7 @@ impl<H: Host> Applier<'_, H> {
                         issue.message
                     )));
                 }
-                None if !issues.is_empty() => lowerings.push(manifest),
+                None if !issues.is_empty() && !trust.is_development() => lowerings.push(manifest),
                 Some(_) | None => others.push(manifest),
             }
         }

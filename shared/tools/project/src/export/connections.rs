@@ -72,7 +72,10 @@ impl Export {
         // The console takes an address literally, and so does a file.
         let url = if target.url.is_empty() {
             self.variable(&name, "URL", "address")
-        } else if has_reference(&target.url) || is_secret("url", &target.url) {
+        } else if exported.redacted.url.is_empty()
+            || has_reference(&target.url)
+            || is_secret("url", &target.url)
+        {
             converter.secret("url", &target.url)
         } else {
             target.url.clone()

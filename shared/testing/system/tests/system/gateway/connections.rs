@@ -205,6 +205,58 @@ async fn a_connection_that_a_restore_has_lost_can_be_connected_again() {
 }
 
 #[tokio::test]
+async fn the_calls_of_a_removed_or_disabled_connection_never_run_with_a_later_one() {
+    let shop = shop();
+    let world = up().await;
+    let mut request = connection(&shop, &json!({ "type": "string" }));
+    connect(&world, &mut request).await;
+    ask_before_calls(&world).await;
+    let first = call(&world, "list", "a").await;
+    assert_eq!(first["outcome"], "waiting");
+    let disabled = world.ask(&["skill", "disable", "shop", "--reason", "leaked"]);
+    world.ask(&[
+        "skill",
+        "list",
+        "--at-least",
+        disabled["position"].as_str().unwrap(),
+    ]);
+    connect(&world, &mut request).await;
+    let id = first["executionId"].as_str().unwrap();
+    world.type_in(&["approve", id, "--yes"]);
+    await_outcome(&world, &first, "failed").await;
+
+    let second = call(&world, "list", "b").await;
+    send(
+        &world,
+        "admin",
+        Method::DELETE,
+        "/connections/shop",
+        &json!({}),
+    )
+    .await;
+    await_outcome(&world, &second, "cancelled").await;
+}
+
+async fn ask_before_calls(world: &World) {
+    let prepared = post(
+        world,
+        "/v1/policy.prepare",
+        &json!({ "rules": [{ "ask": "shop" }] }),
+    )
+    .await;
+    let activation = json!({ "bundle": prepared["bundle"], "basedOn": prepared["basedOn"] });
+    post(world, "/v1/policy.activate", &activation).await;
+}
+
+async fn await_outcome(world: &World, entry: &Value, outcome: &str) {
+    let id = entry["executionId"].as_str().unwrap();
+    poll(outcome, async || {
+        world.ask(&["log", id])["outcome"] == outcome
+    })
+    .await;
+}
+
+#[tokio::test]
 async fn the_data_directory_is_enough_to_keep_a_connection() {
     let shop = shop();
     let mut world = up().await;
@@ -215,6 +267,16 @@ async fn the_data_directory_is_enough_to_keep_a_connection() {
     fs::write(key_file(&world), "2".repeat(64)).unwrap();
     start_again(&mut world, &[]).await;
     assert_served(&world, "a").await;
+
+    world.stop().await;
+    let copy = world.path("connections/servers.json");
+    fs::write(&copy, "{garbage").unwrap();
+    start_again(&mut world, &[]).await;
+    assert_served(&world, "b").await;
+    poll("the copy is repaired", async || {
+        fs::read_to_string(&copy).unwrap().contains("shop")
+    })
+    .await;
 }
 
 #[tokio::test]
@@ -281,5 +343,13 @@ async fn an_api_token_is_not_enough_to_export_a_secret() {
             .path()
             .join(".control-plane-private/shop.X-Api-Key")
             .exists()
+    );
+
+    let file = files.path().join("whole.yaml");
+    export(&world, file.to_str().unwrap(), &key_file(&world)).exits(0);
+    assert!(!fs::read_to_string(&file).unwrap().contains(PATH));
+    assert_contains(
+        &fs::read_to_string(files.path().join(".control-plane-private/shop.url")).unwrap(),
+        PATH,
     );
 }

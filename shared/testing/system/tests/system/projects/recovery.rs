@@ -142,3 +142,18 @@ async fn commands_for_an_incident_know_the_users_of_the_project() {
         .stdout_has("already revoked");
     assert!(!world.type_in(&["doctor"]).out.contains("user rotate"));
 }
+
+#[tokio::test]
+async fn an_edit_is_applied_once_its_missing_secret_appears() {
+    let shop = Shop::new("");
+    let world = shop.up().await;
+    shop.write("notifications:\n  chat: { kind: slack, urlFile: ./hook.url, private: true }\n");
+    world.process().line("the edit is not applied").await;
+    let written = shop.files.path().join("hook.new");
+    fs::write(&written, shop.url()).unwrap();
+    fs::rename(written, shop.files.path().join("hook.url")).unwrap();
+    poll("the error ends", async || {
+        world.ask(&["status"])["project"]["state"] != "failed"
+    })
+    .await;
+}

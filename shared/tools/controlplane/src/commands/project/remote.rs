@@ -7,12 +7,7 @@ use std::{
 };
 
 use client::{calls, failure::Failure};
-use contracts::{
-    bundle::{DEVELOPMENT, Trust},
-    ids::PrincipalId,
-    manifest::SkillManifest,
-    time::Timestamp,
-};
+use contracts::{bundle::DEVELOPMENT, ids::PrincipalId, manifest::SkillManifest, time::Timestamp};
 use host::clock::{Ambient as _, System};
 use ops::keys;
 use project::{
@@ -24,7 +19,10 @@ use project::{
     workspace::{Location, Workspace},
 };
 use serde_json::json;
-use skills::{publisher, signature::Validity};
+use skills::{
+    publisher,
+    signature::{self, Validity},
+};
 use terminal::{
     screen::{Screen, sanitize_text},
     session::{GlobalArgs, Session},
@@ -225,7 +223,7 @@ async fn apply_all(
     if args.trust
         && let Some(key) = &args.key
     {
-        trust(&global.session("admin")?, key).await?;
+        trust(&global.session("admin")?, key, file).await?;
     }
     let Comparison {
         session,
@@ -248,7 +246,7 @@ async fn apply_all(
             .key
             .clone()
             .or_else(|| publisher_key(global, DEVELOPMENT).ok()),
-        trust: &workspace.bundle.trust,
+        workspace: &workspace,
         root: &project.root,
         screen,
     };
@@ -288,8 +286,8 @@ async fn apply_all(
     Ok(())
 }
 
-/// Adds a key to the trusted publishers. A workspace for development stays one.
-async fn trust(session: &Session, key: &Path) -> Result<(), Failure> {
+/// Adds a key to the trusted publishers, and lets it continue the tools that `up` or the console has installed.
+async fn trust(session: &Session, key: &Path, file: &Path) -> Result<(), Failure> {
     if !key.exists() {
         keys::generate_key(key)?;
         session.screen.note(
@@ -301,10 +299,25 @@ async fn trust(session: &Session, key: &Path) -> Result<(), Failure> {
     let active = Workspace::fetch(&session.api, Location::Remote, None).await?;
     let mut bundle = active.bundle;
     let private = keys::read_key(key)?;
-    if publisher::of_key(&bundle.trust, &private).is_some() {
+    let trust = &mut bundle.trust;
+    let mut added = Vec::new();
+    if publisher::of_key(trust, &private).is_none() {
+        publisher::add_key(trust, PUBLISHER, &private);
+        added.push(PUBLISHER);
+    }
+    // The caller reports an invalid file.
+    for entry in Project::load(file).iter().flat_map(Project::entries) {
+        if let Some(owner) = publisher::owner(&active.skills, entry.name.as_str())
+            && publisher::is_adoptable(trust, owner)
+            && publisher::trusted_key(trust, &private, Some(owner)).is_none()
+        {
+            publisher::add_key(trust, owner, &publisher::derive_key(&private, owner));
+            added.push(owner);
+        }
+    }
+    if added.is_empty() {
         return Ok(());
     }
-    publisher::add_key(&mut bundle.trust, PUBLISHER, &private);
     let output = calls::activate_policy(
         &session.api,
         bundle,
@@ -316,8 +329,9 @@ async fn trust(session: &Session, key: &Path) -> Result<(), Failure> {
     session.screen.note(
         "trust",
         &format!(
-            "the workspace now trusts {} as the publisher `{PUBLISHER}`",
-            key.display()
+            "the workspace now trusts {} as the publisher `{}`",
+            key.display(),
+            added.join("` and `")
         ),
     );
     Ok(())
@@ -325,13 +339,13 @@ async fn trust(session: &Session, key: &Path) -> Result<(), Failure> {
 
 struct RemoteHost<'a> {
     key: Option<PathBuf>,
-    trust: &'a Trust,
+    workspace: &'a Workspace,
     root: &'a Path,
     screen: Screen,
 }
 
 impl Host for RemoteHost<'_> {
-    /// Signs as the publisher that the workspace trusts the key for.
+    /// Signs as the tool's earlier publisher, if it has one.
     fn sign(&self, manifest: &SkillManifest) -> Result<SkillManifest, Failure> {
         let Some(file) = &self.key else {
             return Err(Failure::Usage(format!(
@@ -339,14 +353,29 @@ impl Host for RemoteHost<'_> {
                 manifest.skill.key
             )));
         };
-        let Some(trusted) = publisher::of_key(self.trust, &keys::read_key(file)?) else {
+        let trust = &self.workspace.bundle.trust;
+        let key = keys::read_key(file)?;
+        if publisher::of_key(trust, &key).is_none() {
             return Err(Failure::Usage(format!(
                 "the workspace does not trust the key `{}`: to change that, add `--trust`",
                 file.display()
             )));
+        }
+        let name = &manifest.skill.key;
+        let owner = publisher::owner(&self.workspace.skills, name);
+        let Some((key, trusted)) = publisher::trusted_key(trust, &key, owner) else {
+            let owner = owner.unwrap_or_default();
+            let advice = if publisher::is_adoptable(trust, owner) {
+                "to take it over, add `--trust`"
+            } else {
+                "pass that publisher's `--key`, or rename the tool"
+            };
+            return Err(Failure::Usage(format!(
+                "the tool `{name}` belongs to the publisher `{owner}`, who installed it: {advice}"
+            )));
         };
         let manifest = publisher::attribute(manifest, trusted);
-        keys::sign_manifest(&manifest, file, Validity::default())
+        Ok(signature::sign(&manifest, &key, Validity::default()).map_err(anyhow::Error::new)?)
     }
 
     /// A token is not printed, because the output of CI is often public.

@@ -95,6 +95,8 @@ pub struct Args {
 
 pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
     let url = args.url.trim_end_matches('/').to_owned();
+    // The variable may be set for all processes of a host.
+    let credentials_key = args.workspace.as_ref().and(args.credentials_key_file);
     let workspace = args.workspace.unwrap_or_else(WorkspaceId::global);
     let context = Context {
         url: args.api_url.unwrap_or_else(|| url.clone()),
@@ -122,7 +124,7 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
         session_key: args.session_key_file,
         project: args.project,
         state: args.state,
-        credentials_key: args.credentials_key_file,
+        credentials_key,
         allows_private_tools: args.allow_private_tools,
     };
     let stop = Stop::on_signals()?.graceful_token();

@@ -7,8 +7,11 @@ use reqwest::Method;
 use serde_json::{Value, json};
 use testkit::{process::Process, time::poll};
 
-use super::{KEY, KEY_VARIABLE, PRIVATE, assert_served, connection, key_file, shop, up};
-use crate::world::{World, command};
+use super::{
+    KEY, KEY_VARIABLE, PRIVATE, ask_before_calls, assert_served, await_outcome, call, connection,
+    export, key_file, shop, up,
+};
+use crate::world::{World, command, directory, type_in};
 
 struct Gateway {
     process: Process,
@@ -164,4 +167,63 @@ async fn a_runner_reports_a_connection_that_it_cannot_decrypt_until_the_keys_are
     })
     .await;
     assert_served(&world, "a").await;
+}
+
+#[tokio::test]
+async fn apply_takes_over_the_tools_of_the_console_and_of_up() {
+    let shop = shop();
+    let world = up().await;
+    let admin = world.context_field("/identities/admin/token");
+    let gateway = Gateway::start(&world, "gateway", &key_file(&world)).await;
+    let mut request = connection(&shop, &json!({ "type": "string" }));
+    request["name"] = json!("outlet");
+    super::connect(&world, &mut request).await;
+    // Another gateway continues a tool that the development key has signed.
+    gateway
+        .send(&admin, Method::DELETE, "/connections/outlet", &json!({}))
+        .await;
+    for name in ["outlet", "shop"] {
+        request["name"] = json!(name);
+        let (status, body) = gateway.post(&admin, "/connections", &request).await;
+        assert_eq!(status, 200, "{body}");
+    }
+    ask_before_calls(&world).await;
+    let waiting = call(&world, "list", "a").await;
+
+    let files = directory();
+    let file = files.path().join("controlplane.yaml").display().to_string();
+    export(&world, &file, &key_file(&world)).exits(0);
+    type_in(&["check", "--project", &file]).exits(0);
+    let key = world.scratch("publisher.pem");
+    let apply = ["apply", "--project", &file, "--yes"];
+    world
+        .type_in(&apply)
+        .exits(2)
+        .stderr_has("belongs to the publisher `console`");
+    assert!(world.ask(&["policy", "get"])["bundle"]["project"]["tools"]["shop"].is_null());
+    world
+        .type_in(&[&apply[..], &["--key", &key, "--trust"]].concat())
+        .exits(0);
+    await_outcome(&world, &waiting, "cancelled").await;
+    poll("the file replaces the connections", async || {
+        let (_, list) = gateway
+            .send(&admin, Method::GET, "/connections", &json!({}))
+            .await;
+        list["items"] == json!([])
+    })
+    .await;
+    world.replays_without_differences();
+}
+
+#[tokio::test]
+async fn a_gateway_with_another_credentials_key_is_reported() {
+    let world = up().await;
+    let key = world.path("other.key");
+    fs::write(&key, "2".repeat(64)).unwrap();
+    let _gateway = Gateway::start(&world, "gateway", &key).await;
+    let problem = world.ask(&["status"])["services"][0]["text"].to_string();
+    assert!(
+        problem.contains("lacks the credentials key of the gateway"),
+        "{problem}"
+    );
 }

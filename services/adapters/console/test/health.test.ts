@@ -1,0 +1,26 @@
+import { expect, test } from 'vitest';
+import { checkedIn, reportedProblems } from '../src/model/health';
+
+test('the health page names a failing backup and a tool that is not running', () => {
+  const health: Parameters<typeof checkedIn>[0] = {
+    replicas: [
+      { service: 'projector', host: 'n1', sessionKeys: [], backup: { state: 'failing', lagSeconds: 20 } },
+      { service: 'projector', host: 'n2', sessionKeys: [], backup: { state: 'current', lagSeconds: 0 } },
+    ],
+    runners: [
+      {
+        host: 'n1',
+        places: {},
+        tools: { shop: { state: 'failed', reason: 'no key' }, desk: { state: 'standby' } },
+      },
+    ],
+  };
+  expect(reportedProblems(health)).toEqual([
+    'On n1, `shop` is not running: no key',
+    'The projector on n1 cannot write the backup.',
+  ]);
+  expect(checkedIn(health)).toEqual([
+    ['projector', ['n1', 'n2']],
+    ['runner', ['n1']],
+  ]);
+});
