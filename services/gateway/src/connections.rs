@@ -4,11 +4,12 @@
 //! Nothing in a request can specify a command, a variable or a file on any machine.
 //!
 //! * `routes`: the HTTP endpoints; `caller`: calls the API with the request's own credentials
-//! * `discovery`: validates a request, and lists the server's tools
+//! * `discovery`: validates a request, and lists the server's tools; `coverage`: the rules that will not cover them
 //! * `changes`: adds and removes a connection; `publisher`: signs its tools
 
 mod caller;
 mod changes;
+mod coverage;
 mod discovery;
 mod publisher;
 mod routes;

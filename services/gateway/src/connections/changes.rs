@@ -120,7 +120,9 @@ impl Endpoint {
                 .any(|skill| it.skills.contains(&skill.skill_key))
         });
         if is_in_use || found.connected.file.skills.iter().any(is_taken) {
-            let message = format!("a tool named `{name}` already exists: choose another name");
+            let message = format!(
+                "a tool named `{name}` already exists: choose another name or, if it has lost its connection, enter its earlier address"
+            );
             return Err(invalid("name", message).into());
         }
         Ok(())

@@ -74,6 +74,8 @@ pub struct Preview {
     pub digest: Digest,
     /// Whether connecting also makes the policy trust the gateway's key.
     pub changes_trust: bool,
+    /// Names the rules and budgets that must be applied again.
+    pub warning: Option<String>,
     tools: Vec<PreviewedTool>,
     notes: Vec<String>,
 }
@@ -327,6 +329,7 @@ fn describe(
         preview: Preview {
             digest,
             changes_trust: false,
+            warning: None,
             tools: tools.collect(),
             notes,
         },

@@ -298,9 +298,16 @@ async fn start_services(
         checkpoint_key: Some(checkpoint_key.to_string()),
         keys: Some(directory.keys()),
     };
-    let gateway = Box::pin(front.start(directory, &context, passwords.as_ref(), children)).await?;
-    let bridges = bridges::start(&settings.bridges, directory, &context, children).await?;
     let catalogue = read_catalogue(&context, streams, passwords.as_ref()).await?;
+    let starting = front.start(
+        directory,
+        &context,
+        &catalogue,
+        passwords.as_ref(),
+        children,
+    );
+    let gateway = Box::pin(starting).await?;
+    let bridges = bridges::start(&settings.bridges, directory, &context, children).await?;
     bootstrap::run(directory, &context, &catalogue, &args.trust, screen).await?;
     note_restore_holds(screen, &catalogue);
     Ok(LocalControlPlane {

@@ -18,7 +18,7 @@ use client::{api::Api, calls, failure::Failure};
 use contracts::{
     ids::PrincipalId,
     manifest::SkillManifest,
-    operations::principal::{AddInput, ChangeInput, TokenOutput},
+    operations::principal::{AddInput, ChangeInput, PrincipalSummary, TokenOutput},
     position::Positions,
     principal::PrincipalSource,
     problem::Code,
@@ -199,6 +199,16 @@ impl<H: Host> Applier<'_, H> {
                 )?;
             }
             self.host.save_token(id, None)?;
+        }
+        for id in plan.earlier.declared.people.keys() {
+            let is_in_file = |it: &PrincipalSummary| it.source == PrincipalSource::File;
+            if !plan.record.declared.people.contains_key(id)
+                && workspace.active(id.as_str()).is_some_and(is_in_file)
+            {
+                self.host.warn(&format!(
+                    "`{id}` keeps access, because the principals file lists them: to end it, run `controlplane user revoke {id}`"
+                ));
+            }
         }
         for id in &work.outdated_schedules {
             // If this run is interrupted, a changed schedule must not continue as it was.

@@ -53,7 +53,7 @@ pub struct Export {
     pub documents: BTreeMap<PathBuf, Vec<u8>>,
     /// What the file does not describe.
     pub notes: Vec<String>,
-    /// Whether the rules name tools that only the applied project file describes.
+    /// Whether it lacks an API's document, or a tool that only the applied project file describes.
     pub is_incomplete: bool,
 }
 
@@ -112,7 +112,7 @@ impl Export {
                 export.notes.push(note);
             }
         }
-        export.is_incomplete = record
+        export.is_incomplete |= record
             .tools
             .keys()
             .any(|it| !export.file.tools.contains_key(it));

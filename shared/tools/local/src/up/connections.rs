@@ -14,7 +14,7 @@ use std::{
 use anyhow::Context as _;
 use bridge::{
     connected::{Connected, Connections, Credential, Target, with_server},
-    file::{BridgeFile, SecretFile, Setting},
+    file::{BridgeFile, BridgedSkill, SecretFile, Setting},
 };
 use client::secrets::{read_json, write_private, write_private_json};
 use contracts::{ids::SkillKey, runner::CHECK_IN_INTERVAL};
@@ -36,10 +36,12 @@ const DOCUMENTS: &str = "connection-documents";
 
 type Servers = BTreeMap<SkillKey, Server>;
 
-/// Stores the copy, unless the broker already has this control plane's connections.
+/// Stores the copy, unless the broker already has this control plane's connections. A restored copy can be older than the
+/// log, so a connection that is no longer installed is dropped.
 pub(super) async fn restore(
     directory: &Directory,
     store: Option<&Connections>,
+    is_installed: impl Fn(&BridgedSkill) -> bool + Sync,
 ) -> anyhow::Result<()> {
     if let Some(store) = store
         && store.revision().await.is_ok_and(|it| it.is_some())
@@ -62,7 +64,9 @@ pub(super) async fn restore(
     }
     let mut connections = BTreeMap::new();
     for (name, server) in servers {
-        if let Server::Bridge(file) = server {
+        if let Server::Bridge(file) = server
+            && file.skills.iter().any(&is_installed)
+        {
             let connected = Connected {
                 target: read_target(&file).with_context(|| format!("cannot read `{name}`"))?,
                 document: fs::read(documents(directory).join(name.as_str())).ok(),

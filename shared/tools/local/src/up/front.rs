@@ -2,8 +2,9 @@
 
 use std::{path::PathBuf, sync::Arc};
 
-use bridge::{connected::Connections, store::Store};
+use bridge::{connected::Connections, file::BridgedSkill, store::Store};
 use client::{context::Context, failure::Failure};
+use domain::catalogue::Catalogue;
 use edge::http::{mcp::address::Address, tls::Tls};
 use gateway::{
     connections, proxy, session_key::SessionKey, sign_in_links::SignInLinks, upstreams::Upstreams,
@@ -39,6 +40,7 @@ impl Front {
         self,
         directory: &Directory,
         context: &Context,
+        catalogue: &Catalogue,
         passwords: Option<&Passwords>,
         children: &mut Children,
     ) -> Result<Running, Failure> {
@@ -51,7 +53,11 @@ impl Front {
         };
         let mut connections =
             key.map(|key| Connections::writable(&worker, context.workspace.as_str(), key));
-        if let Err(error) = Box::pin(restore(directory, connections.as_ref())).await {
+        let is_installed = |skill: &BridgedSkill| {
+            let mut versions = catalogue.versions(&context.workspace, &skill.key);
+            versions.any(|it| it.enabled && it.pin.version == skill.version)
+        };
+        if let Err(error) = Box::pin(restore(directory, connections.as_ref(), is_installed)).await {
             let text =
                 format!("the tools that were connected in the console do not run: {error:#}");
             children.screen().note("warning", &text);

@@ -107,10 +107,16 @@ pub async fn replicas(api: &Api) -> Vec<ReplicaStatus> {
 
 /// Lists the hosts of the processes that check in. Only the operator knows how many there should be.
 pub async fn hosts(api: &Api) -> Option<Finding> {
-    let health = api
+    let health = match api
         .call::<GetOutput>(OperationName::HealthGet, &json!({}))
         .await
-        .ok()?;
+    {
+        Err(failure) if failure.status() == Some(403) => {
+            let text = "the services were not checked, because that needs the grant `health.read`";
+            return Some(Finding::unknown(text));
+        }
+        health => health.ok()?,
+    };
     let mut hosts: BTreeMap<String, Vec<String>> = BTreeMap::new();
     for replica in health.replicas? {
         hosts.entry(replica.service).or_default().push(replica.host);

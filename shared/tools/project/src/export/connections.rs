@@ -124,6 +124,7 @@ impl Export {
         if let Some(document) = document {
             self.documents.insert(path.clone(), document);
         } else {
+            self.is_incomplete = true;
             self.notes.push(format!(
                 "save the OpenAPI document of `{name}` as `{}`",
                 path.display()

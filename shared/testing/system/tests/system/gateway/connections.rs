@@ -353,3 +353,42 @@ async fn an_api_token_is_not_enough_to_export_a_secret() {
         PATH,
     );
 }
+
+#[tokio::test]
+async fn an_outdated_copy_does_not_bring_back_a_removed_connection() {
+    let shop = shop();
+    let mut world = up().await;
+    connect(&world, &mut connection(&shop, &json!({ "type": "string" }))).await;
+    await_credentials(&world, 1).await;
+    world.ask(&["skill", "disable", "shop", "--reason", "removed elsewhere"]);
+    world.stop().await;
+    fs::write(key_file(&world), "2".repeat(64)).unwrap();
+    start_again(&mut world, &[]).await;
+    let (_, list) = send(&world, "admin", Method::GET, "/connections", &json!({})).await;
+    assert!(!list.contains("127.0.0.1"), "{list}");
+}
+
+#[tokio::test]
+async fn the_preview_names_the_rules_that_will_not_cover_a_new_tool() {
+    let shop = shop();
+    let world = up().await;
+    let mut request = connection(&shop, &json!({ "type": "string" }));
+    connect(&world, &mut request).await;
+    let rules =
+        json!([{ "ask": "*", "only": "writes" }, { "deny": "*", "when": { "note": "secret" } }]);
+    let prepared = post(&world, "/v1/policy.prepare", &json!({ "rules": rules })).await;
+    let activation = json!({ "bundle": prepared["bundle"], "basedOn": prepared["basedOn"] });
+    let activated = post(&world, "/v1/policy.activate", &activation).await;
+    world.ask(&[
+        "policy",
+        "list",
+        "--at-least",
+        activated["position"].as_str().unwrap(),
+    ]);
+    request["name"] = json!("outlet");
+    let preview = post(&world, "/connection-previews", &request).await;
+    assert_contains(
+        preview["warning"].as_str().unwrap(),
+        "the new tools: rule 2.",
+    );
+}

@@ -70,7 +70,7 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
     });
     if export.is_incomplete {
         return Err(Failure::Unsuccessful(
-            "the file is incomplete until you add the omitted tools".to_owned(),
+            "the file is incomplete until you add what the notes name".to_owned(),
         ));
     }
     Ok(())
