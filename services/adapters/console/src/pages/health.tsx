@@ -92,7 +92,7 @@ export function Health() {
         ))}
       </ul>
       {hosts.length > 0 && (
-        <p class="note">
+        <p>
           These have checked in: {hosts.join(', ')}. To check the gateways, the tools and the backup, run{' '}
           <code>controlplane doctor</code>.
         </p>
