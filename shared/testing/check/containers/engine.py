@@ -84,7 +84,10 @@ class Engine:
     def command(self, container: Container, words: list[str]) -> list[str]:
         found = image(container.image)
         hosts = self.directory(container.name) / "hosts"
-        hosts.write_text("".join(f"{it} {name}\n" for name, it in [("localhost", "127.0.0.1"), *container.hosts]))
+        names = "".join(f"{it} {name}\n" for name, it in [("localhost", "127.0.0.1"), *container.hosts])
+        # A health check must not empty the file while the container reads it.
+        if not hosts.exists() or hosts.read_text() != names:
+            hosts.write_text(names)
         options = ["--unshare-user", "--unshare-uts", "--hostname", container.name, "--die-with-parent", "--clearenv"]
         options += ["--uid", str(container.user), "--gid", str(container.user), "--proc", "/proc", "--dev", "/dev"]
         for path in ("/usr/lib", "/usr/lib64", "/lib", "/lib64", "/etc/ld.so.cache", "/etc/nsswitch.conf"):
