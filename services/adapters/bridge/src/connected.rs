@@ -1,7 +1,7 @@
 //! The remote MCP servers and HTTP APIs that an administrator has connected in the console.
 //!
-//! A connection has one address and at most one credential. It cannot specify a command, a variable or a file, so whoever
-//! creates one gains nothing on the host that serves it.
+//! A connection has one address and at most one credential. It cannot specify a command, a variable or a file, so an
+//! administrator who creates one gains no access to the host that serves it.
 //!
 //! * `store`: shares them between gateways and runners
 //! * [`exported`]: what `export` receives
