@@ -28,6 +28,7 @@ when {{ context has limits.looks && context.limits.looks.count <= {count} }};"#
         autonomous: false,
         exact_keys: false,
         matching: [].into(),
+        patterns: [].into(),
     };
     Bundle {
         policies: [("limits.cedar".to_owned(), policies)].into(),

@@ -391,6 +391,11 @@ text_form!(
     json_schema!({ "type": "string", "pattern": "^[0-9a-f-]{36}:[1-9][0-9]*$" })
 );
 
+/// Returns whether a skill key is reserved for the control plane. Skills with such keys cannot be installed.
+pub fn is_reserved_key(key: &str) -> bool {
+    key == "core" || key.starts_with("core.")
+}
+
 /// A reference to an exact skill version and manifest: `key@version#digest`.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Pin {

@@ -33,6 +33,10 @@ pub struct Limit {
     /// The IDs of policies. If there are any, only steps that one of them matches are counted.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub matching: BTreeSet<String>,
+    /// Patterns for further actions to count, such as those that are installed later: `skill.key/refund_*`, or `*/*` for all
+    /// that are not built in. If `by` has `currency`, only those that move money count.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub patterns: BTreeSet<String>,
 }
 
 /// The period after which a budget resets, in the bundle's time zone.

@@ -5,6 +5,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use crate::{
+    bundle::ALL_TOOLS,
+    ids::{Pin, is_reserved_key},
+};
+
 /// An input that policies read as `context.inputs.<name>`, without a change to any manifest.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
@@ -28,6 +33,30 @@ pub struct VisibleInput {
     /// For the type `path`: the folders that a symbolic link must not lead into, by skill or action.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub restricted: BTreeMap<String, BTreeSet<String>>,
+    /// How to read this input for the skills and versions that are installed after the bundle was written.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub later: Option<LaterSkills>,
+}
+
+/// How to read an input without knowing the skill's schema. Every field of a call whose name or value shows that it is a
+/// recipient, an account, a path or SQL counts as another target of an input of that type.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(default, rename_all = "camelCase", deny_unknown_fields)]
+pub struct LaterSkills {
+    /// The keys of the skills, or `*` for all that are not built in.
+    pub of: BTreeSet<String>,
+    /// The skills that the input's other fields describe: `skill.key` or `skill.key@version`.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub known: BTreeSet<String>,
+    /// JSON pointers to the input's own values.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub from: BTreeSet<String>,
+    /// JSON pointers to the fields that do not count as other targets.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub except: BTreeSet<String>,
+    /// For the type `path`: the folders that policies deny or require approval for.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub restricted: BTreeSet<String>,
 }
 
 impl VisibleInput {
@@ -39,7 +68,20 @@ impl VisibleInput {
             others: BTreeMap::new(),
             allowed: BTreeMap::new(),
             restricted: BTreeMap::new(),
+            later: None,
         }
+    }
+
+    /// Returns how to read the input, if the bundle does not know this version of a skill.
+    pub fn later_for(&self, skill: &Pin) -> Option<&LaterSkills> {
+        let later = self.later.as_ref()?;
+        let key = skill.key.as_str();
+        let is_named =
+            later.of.contains(key) || (later.of.contains(ALL_TOOLS) && !is_reserved_key(key));
+        let is_known = || {
+            later.known.contains(key) || later.known.contains(&format!("{key}@{}", skill.version))
+        };
+        (is_named && !is_known()).then_some(later)
     }
 
     /// Returns the folders that policies compare this input with.
@@ -47,6 +89,7 @@ impl VisibleInput {
         self.allowed
             .values()
             .chain(self.restricted.values())
+            .chain(self.later.iter().map(|it| &it.restricted))
             .flatten()
     }
 

@@ -114,7 +114,13 @@ fn hidden_inputs(engine: &Engine, bundle: &Bundle, installed: &[ActionSummary]) 
         }
     };
     let mut warnings = Vec::new();
-    for (id, input) in engine.referenced_inputs() {
+    let is_for_later = |input: &str| {
+        bundle
+            .visible
+            .get(input)
+            .is_some_and(|it| it.later.is_some())
+    };
+    for (id, input) in engine.referenced_inputs().filter(|it| !is_for_later(it.1)) {
         let mut exposing = installed.iter().filter(|it| exposes(it, input));
         if !exposing.any(|it| {
             engine

@@ -20,14 +20,18 @@ pub mod thresholds;
 pub mod window;
 
 use contracts::{
+    bundle::ALL_TOOLS,
     canonical::Digest,
     facts::{Actor, StepFacts},
+    ids::{ActionName, SkillKey},
     limit::{InputValue, Limit, LocalTime, Tally},
     time::Timestamp,
 };
 use unicode_normalization::UnicodeNormalization as _;
 
-use crate::{engine::Engine, resource::resource_id};
+use skills::entry_point::is_reserved;
+
+use crate::{engine::Engine, ordered::matches_pattern, resource::resource_id};
 
 /// The built-in keys that a limit can count by, in addition to inputs.
 pub(crate) const ACTOR: &str = "actor";
@@ -48,19 +52,29 @@ pub struct BudgetCounter {
     pub window: String,
 }
 
+/// Returns whether a limit counts the calls to an action.
+pub fn counts(limit: &Limit, (skill, action): (&SkillKey, &ActionName), moves_money: bool) -> bool {
+    let matches = |pattern: &String| {
+        pattern.split_once('/').is_some_and(|(key, name)| {
+            let has_skill =
+                key == skill.as_str() || (key == ALL_TOOLS && !is_reserved(skill.as_str()));
+            has_skill && matches_pattern(name, action.as_str())
+        })
+    };
+    limit.of.contains(skill.as_str())
+        || limit.of.contains(&resource_id(skill, action))
+        || (limit.patterns.iter().any(matches) && (moves_money || !limit.by.contains(CURRENCY)))
+}
+
 impl Engine {
     /// Returns the limits that cover a step, ordered by name.
     pub(crate) fn covering_limits<'a>(
         &'a self,
         step: &'a StepFacts,
     ) -> impl Iterator<Item = (&'a String, &'a Limit)> {
-        let skill = step.uses.key.as_str();
-        // Most bundles have no limits, so skip building the action name for them.
-        let action = (!self.limits.is_empty()).then(|| resource_id(&step.uses.key, &step.action));
         self.limits.iter().filter(move |(_, limit)| {
-            let is_action = |action: &String| limit.of.contains(action);
-            let has_tool = limit.of.contains(skill) || action.as_ref().is_some_and(is_action);
-            has_tool && self.listed_values.may_count(limit, step)
+            counts(limit, (&step.uses.key, &step.action), step.moves_money())
+                && self.listed_values.may_count(limit, step)
         })
     }
 

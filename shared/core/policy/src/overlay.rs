@@ -2,6 +2,7 @@
 //!
 //! * `check`: validates them
 //! * `extract`: finds the values of an input in a step's inputs
+//! * `later`: finds its other targets in the call to a skill that the bundle does not know
 //! * `number`, `url`, `email`, `command`: the normalized form of each type
 //! * `context`: the Cedar types and values
 //! * `literals`: finds comparisons that can never match
@@ -13,6 +14,7 @@ mod command;
 pub(crate) mod context;
 mod email;
 mod extract;
+mod later;
 mod literals;
 pub mod number;
 pub(crate) mod rulings;
@@ -154,15 +156,22 @@ impl Overlay {
         pending: &[String],
     ) -> BTreeMap<String, InputReading> {
         let readings = self.visible.iter().filter_map(|(name, input)| {
-            let pointers = entries_for(&input.from, &step.uses.key, &step.action);
-            let others = entries_for(&input.others, &step.uses.key, &step.action);
+            let entries = |table| entries_for(table, &step.uses.key, &step.action);
+            let mut pointers = entries(&input.from);
+            let mut others = entries(&input.others);
+            let mut restricted = entries(&input.restricted);
+            let found;
+            if let Some(later) = input.later_for(&step.uses) {
+                pointers.extend(&later.from);
+                restricted.extend(&later.restricted);
+                let listed = pointers.iter().chain(&others).copied().chain(&later.except);
+                found = later::targets(input.kind, inputs, listed);
+                others.extend(&found);
+            }
             let mut reading =
                 extract::read_with_others(input, (&pointers, &others), inputs, pending)?;
             if input.has_folders() && affects_contents(step.action.as_str()) {
-                self.add_contents(
-                    &mut reading,
-                    entries_for(&input.restricted, &step.uses.key, &step.action),
-                );
+                self.add_contents(&mut reading, restricted);
             }
             Some((name.clone(), reading))
         });

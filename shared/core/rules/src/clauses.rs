@@ -39,6 +39,8 @@ pub struct Clause<'a> {
     /// The other arguments that the conditions cover, because they are targets of the same kind.
     pub covered: BTreeSet<String>,
     pub approvers: BTreeSet<Eligible>,
+    /// Whether it can match only the tools that are installed after the rules are compiled.
+    pub is_for_later_tools: bool,
 }
 
 impl Clause<'_> {
@@ -118,12 +120,11 @@ impl Compiler<'_> {
             unreachable!("rules are validated before they are compiled")
         };
         let problem = |message: String| rule_problem(index, "", message);
-        let mut scopes = Scope::resolve_all(patterns, self.context.skills).map_err(problem)?;
-        if !rule.when.is_empty() {
-            scopes = scopes
-                .into_iter()
-                .flat_map(|it| it.by_skill(self.context.skills))
-                .collect();
+        let named = Scope::resolve_all(patterns, self.context.skills).map_err(problem)?;
+        let mut scopes = named.clone();
+        if rule.when.values().any(|it| !it.is_free()) {
+            let known = named.iter().flat_map(|it| it.by_skill(self.context.skills));
+            scopes = known.collect();
         }
         let mut shared = Vec::from_iter(rule.only.map(|it| match it {
             Access::Reads => Test::of_tools(r#"resource.effect == Effect::"read""#),
@@ -137,24 +138,27 @@ impl Compiler<'_> {
         self.warn_of_missing_currencies(index, rule, &scopes);
         let approvers = self.approvers(index, rule)?;
         let reach = Reach::of(rule, &scopes, self.context.skills);
+        let start = |scope: &Scope, number| Clause {
+            id: policy_id(index, number),
+            index,
+            rule,
+            decision,
+            scope: scope.clone(),
+            tests: shared.clone(),
+            confined: Vec::new(),
+            covered: BTreeSet::new(),
+            is_for_later_tools: false,
+            approvers: approvers.clone(),
+        };
+        let hiding = |scope: &Scope| earlier.iter().find(|it| it.scope.covers(scope));
         let mut clauses = Vec::new();
         let mut shadowing = None;
         for scope in &scopes {
-            if let Some(clause) = earlier.iter().find(|it| it.scope.covers(scope)) {
+            if let Some(clause) = hiding(scope) {
                 shadowing = Some(clause.index + 1);
                 continue;
             }
-            let mut clause = Clause {
-                id: policy_id(index, clauses.len()),
-                index,
-                rule,
-                decision,
-                scope: scope.clone(),
-                tests: shared.clone(),
-                confined: Vec::new(),
-                covered: BTreeSet::new(),
-                approvers: approvers.clone(),
-            };
+            let mut clause = start(scope, clauses.len());
             if self.add_argument_tests(&mut clause, &reach)? {
                 clause.tests.extend(amount.clone());
                 clauses.push(clause);
@@ -168,6 +172,13 @@ impl Compiler<'_> {
             self.compiled.ineffective.insert(index, problem(message));
         }
         self.note_exposures(&clauses, &reach);
+        for scope in named.iter().filter(|it| hiding(it).is_none()) {
+            let mut clause = start(scope, clauses.len());
+            if self.add_later_tests(&mut clause, &reach)? {
+                clause.tests.extend(amount.clone());
+                clauses.push(clause);
+            }
+        }
         self.add_limit(&mut clauses)
             .map_err(|it| rule_problem(index, "limit", it))?;
         Ok(clauses)

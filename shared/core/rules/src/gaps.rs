@@ -26,7 +26,7 @@ impl Compiler<'_> {
             self.always_allowed
                 .extend(selected.iter().map(|it| it.tool.name()));
         }
-        if clause.decision != Decision::Deny {
+        if clause.decision != Decision::Deny || clause.is_for_later_tools {
             return;
         }
         selected.retain(|action| {

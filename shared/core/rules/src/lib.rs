@@ -6,7 +6,8 @@
 //!   [`paths`]: the paths in those; [`inputs`]: how policies read them
 //! * [`quantity`]: amounts and limits; `limits`: their totals
 //! * `clauses`: one rule, applied to one scope; `matching`: the arguments that it tests there;
-//!   `coverage`: the tools that have them under another name; `gaps`: those that a denial misses
+//!   `coverage`: the tools that have them under another name; `gaps`: those that a denial misses;
+//!   `later`: the tools that are installed after the rules are compiled
 //! * `policies`: their Cedar policies; [`cedar`]: the text of a policy
 //! * [`report`]: what a bundle decides for each tool, and the rules that cannot work
 //! * [`settings`]: the entries of a bundle; [`ownership`]: which of them a project file or the console manages
@@ -21,6 +22,7 @@ mod conditions;
 mod coverage;
 mod gaps;
 pub mod inputs;
+mod later;
 mod limits;
 mod matching;
 pub mod ownership;

@@ -133,6 +133,7 @@ impl Compiler<'_> {
         let limit = Limit {
             autonomous: true,
             matching: clauses.iter().map(|it| it.id.clone()).collect(),
+            patterns: self.later_patterns(&scopes, &quota),
             ..quota.limit(
                 scopes
                     .iter()

@@ -17,6 +17,7 @@ use crate::{
     conditions::{ArgumentTest, Site, pitfall},
     coverage::Reach,
     inputs::{Reading, extend},
+    later,
     problem::{Problem, alternatives},
     scope::{Action, Scope, Skill},
 };
@@ -179,6 +180,9 @@ impl Compiler<'_> {
             base,
             except,
         });
+        if clause.decision == Decision::Allow {
+            later::check_other_targets(input, clause, self.context.skills);
+        }
         for (tool, pointer, others) in sources {
             clause.add_covered(&others);
             extend(&mut input.from, &tool, [pointer]);

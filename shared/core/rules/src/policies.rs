@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use contracts::{
     bundle::ALL_TOOLS,
+    limit::Limit,
     rule::{Access, Budget, Decision, Rule},
     truncate,
 };
@@ -15,7 +16,7 @@ use crate::{
     clauses::{Clause, Test},
     compile::{Compiler, Origin},
     problem::Problem,
-    quantity::Quota,
+    quantity::{MOVES_MONEY, Quota},
     scope::Scope,
 };
 
@@ -106,11 +107,9 @@ impl Compiler<'_> {
         )
         .in_currency(quota.currency());
         let label = test.label.map(|it| it.to_string()).unwrap_or_default();
-        for (number, entry) in of.iter().enumerate() {
-            let scope = match entry.split_once('/') {
-                Some((key, action)) => key.parse().map(|key| Scope::Action(key, action.to_owned())),
-                None => entry.parse().map(|key| Scope::Pattern(key, "*".to_owned())),
-            };
+        for (number, scope) in widest(&scopes).into_iter().enumerate() {
+            let mut when = scope.remaining_tests();
+            when.extend(quota.is_money().then(|| MOVES_MONEY.to_owned()));
             let policy = Policy {
                 id: format!("budget-{}.{}", identifier(name), number + 1),
                 annotations: vec![
@@ -123,16 +122,32 @@ impl Compiler<'_> {
                 ],
                 is_permit: false,
                 action: ANY_ACTION,
-                resource: scope.map_err(|it| problem(it.to_string()))?.constraint(),
-                when: Vec::new(),
+                resource: scope.constraint(),
+                when,
                 unless: vec![test.cedar.clone()],
                 labels: Vec::new(),
             };
             self.add(&policy, Some(origin.clone()));
         }
-        self.compiled.bundle.limits.insert(total, quota.limit(of));
+        let limit = Limit {
+            patterns: self.later_patterns(&scopes, &quota),
+            ..quota.limit(of)
+        };
+        self.compiled.bundle.limits.insert(total, limit);
         Ok(())
     }
+}
+
+/// Returns the scopes that no other one covers.
+fn widest(scopes: &[Scope]) -> BTreeSet<&Scope> {
+    let mut all = BTreeSet::<&Scope>::new();
+    for scope in scopes {
+        if !all.iter().any(|it| it.covers(scope)) {
+            all.retain(|it| !scope.covers(it));
+            all.insert(scope);
+        }
+    }
+    all
 }
 
 impl Clause<'_> {
@@ -184,7 +199,8 @@ impl Clause<'_> {
             ),
         };
         let is_permit = self.decision == Decision::Allow;
-        let scope = self.scope.remaining_test().map(Test::of_tools);
+        let scope = self.scope.remaining_tests().into_iter();
+        let scope: Vec<_> = scope.map(Test::of_tools).collect();
         let tests = || scope.iter().chain(&self.tests);
         let labels = (1..)
             .zip(tests())

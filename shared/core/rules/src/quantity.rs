@@ -110,6 +110,7 @@ impl Quota {
             autonomous: false,
             exact_keys: false,
             matching: BTreeSet::new(),
+            patterns: BTreeSet::new(),
         }
     }
 

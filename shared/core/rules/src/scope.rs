@@ -7,7 +7,7 @@ use contracts::{
     ids::SkillKey,
     operations::{action::ActionSummary, several::Several},
 };
-use policy::survey::Tool;
+use policy::{ordered::matches_pattern, survey::Tool};
 use skills::entry_point::is_reserved;
 
 use crate::{cedar::literal, paths::Paths, problem::alternatives};
@@ -22,6 +22,8 @@ pub struct Skill {
     /// The name in rules. The parts of a large API share it.
     pub name: SkillKey,
     pub paths: Paths,
+    /// Whether the project file lists it, so that no other version is installed without compiling the rules.
+    pub is_pinned: bool,
     pub actions: Vec<Action>,
 }
 
@@ -33,8 +35,8 @@ pub struct Action {
 
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Scope {
-    /// Every skill that is not built in, including those that are installed later.
-    All,
+    /// The actions whose names match a pattern, in every skill that is not built in or is installed later.
+    AnySkill(String),
     /// The actions of a skill whose names match a pattern.
     Pattern(SkillKey, String),
     Action(SkillKey, String),
@@ -55,6 +57,7 @@ pub fn add_installed<'a>(
             key: key.clone(),
             name,
             paths: Paths::default(),
+            is_pinned: false,
             actions: Vec::new(),
         });
         skill.actions.push(Action {
@@ -65,6 +68,10 @@ pub fn add_installed<'a>(
 }
 
 impl Scope {
+    pub fn all() -> Self {
+        Self::AnySkill(ALL_TOOLS.to_owned())
+    }
+
     pub fn resolve_all(patterns: &Several<String>, skills: &[Skill]) -> Result<Vec<Self>, String> {
         let mut scopes = Vec::new();
         for pattern in patterns.iter() {
@@ -75,7 +82,7 @@ impl Scope {
 
     fn resolve(pattern: &str, skills: &[Skill]) -> Result<Vec<Self>, String> {
         if pattern == ALL_TOOLS || pattern == "*/*" {
-            return Ok(vec![Self::All]);
+            return Ok(vec![Self::all()]);
         }
         let (server, action) = split(pattern);
         let matching = skills.iter().filter(|it| {
@@ -101,7 +108,7 @@ impl Scope {
                 Self::Action(skill.key.clone(), action.to_owned())
             }
         };
-        let scopes: Vec<_> = matching
+        let mut scopes: Vec<_> = matching
             .iter()
             .map(scope)
             .filter(|it| it.actions(skills).next().is_some())
@@ -116,26 +123,45 @@ impl Scope {
                 alternatives(action, names)
             ));
         }
+        if server == ALL_TOOLS {
+            // Only a policy for a single action can lower its risk.
+            scopes.retain(|it| matches!(it, Self::Action(..)));
+            scopes.push(Self::AnySkill(action.to_owned()));
+        }
         Ok(scopes)
     }
 
-    /// Replaces `*` with the skills that are known now.
-    pub fn by_skill(self, skills: &[Skill]) -> Vec<Self> {
-        if self != Self::All {
-            return vec![self];
+    /// Replaces a scope for any skill with the skills that are known now.
+    pub(crate) fn by_skill(&self, skills: &[Skill]) -> Vec<Self> {
+        match self {
+            Self::AnySkill(pattern) if pattern.contains('*') => {
+                let all = self.actions(skills);
+                let mut scopes: Vec<_> = all
+                    .map(|it| Self::Pattern(it.0.key.clone(), pattern.clone()))
+                    .collect();
+                scopes.dedup();
+                scopes
+            }
+            // Each known action with this name has its own scope.
+            Self::AnySkill(_) => Vec::new(),
+            Self::Pattern(..) | Self::Action(..) => vec![self.clone()],
         }
-        let installed = skills.iter().filter(|it| !is_reserved(it.key.as_str()));
-        installed
-            .map(|it| Self::Pattern(it.key.clone(), "*".to_owned()))
-            .collect()
+    }
+
+    /// Returns the key of its skill, or `*`, and the pattern for its actions.
+    pub(crate) fn parts(&self) -> (&str, &str) {
+        match self {
+            Self::AnySkill(pattern) => (ALL_TOOLS, pattern),
+            Self::Pattern(key, action) | Self::Action(key, action) => (key.as_str(), action),
+        }
     }
 
     fn contains(&self, skill: &SkillKey, action: &str) -> bool {
         match self {
-            Self::All => !is_reserved(skill.as_str()),
-            Self::Pattern(key, pattern) => {
-                key == skill && policy::ordered::matches_pattern(pattern, action)
+            Self::AnySkill(pattern) => {
+                !is_reserved(skill.as_str()) && matches_pattern(pattern, action)
             }
+            Self::Pattern(key, pattern) => key == skill && matches_pattern(pattern, action),
             Self::Action(key, name) => key == skill && name == action,
         }
     }
@@ -153,7 +179,9 @@ impl Scope {
     /// Returns whether every action of `other` is in this scope, including those that a later version adds.
     pub fn covers(&self, other: &Self) -> bool {
         match other {
-            Self::All => *self == Self::All,
+            Self::AnySkill(action) => {
+                matches!(self, Self::AnySkill(own) if matches_pattern(own, action))
+            }
             // A `*` in the other pattern can be matched only by a `*` in this one.
             Self::Pattern(key, action) | Self::Action(key, action) => self.contains(key, action),
         }
@@ -162,14 +190,13 @@ impl Scope {
     /// Returns the entries that select these actions in a bundle's settings.
     pub fn bundle_entries(&self, skills: &[Skill]) -> Vec<String> {
         match self {
-            Self::All => self
-                .clone()
+            Self::AnySkill(pattern) if pattern == "*" => self
                 .by_skill(skills)
                 .iter()
                 .flat_map(|it| it.bundle_entries(skills))
                 .collect(),
             Self::Pattern(key, pattern) if pattern == "*" => vec![key.to_string()],
-            Self::Pattern(..) | Self::Action(..) => {
+            Self::AnySkill(_) | Self::Pattern(..) | Self::Action(..) => {
                 self.actions(skills).map(|it| it.1.tool.name()).collect()
             }
         }
@@ -178,7 +205,7 @@ impl Scope {
     /// Returns the resource constraint of a policy, which lets the engine skip it for other skills.
     pub fn constraint(&self) -> String {
         match self {
-            Self::All => "resource".to_owned(),
+            Self::AnySkill(_) => "resource".to_owned(),
             Self::Pattern(key, _) => format!("resource in Skill::{}", literal(key.as_str())),
             Self::Action(key, action) => format!(
                 "resource == SkillAction::{}",
@@ -187,15 +214,14 @@ impl Scope {
         }
     }
 
-    /// Returns the test that a policy needs in addition to [`Self::constraint`].
-    pub fn remaining_test(&self) -> Option<String> {
-        match self {
-            Self::All => Some(IS_INSTALLED.to_owned()),
-            Self::Pattern(_, pattern) if pattern != "*" => {
-                Some(format!("resource.name like {}", literal(pattern)))
-            }
-            Self::Pattern(..) | Self::Action(..) => None,
+    /// Returns the tests that a policy needs in addition to [`Self::constraint`].
+    pub fn remaining_tests(&self) -> Vec<String> {
+        let (skill, action) = self.parts();
+        let mut tests = Vec::from_iter((skill == ALL_TOOLS).then(|| IS_INSTALLED.to_owned()));
+        if action != "*" && !matches!(self, Self::Action(..)) {
+            tests.push(format!("resource.name like {}", literal(action)));
         }
+        tests
     }
 }
 

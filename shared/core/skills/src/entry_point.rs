@@ -41,10 +41,7 @@ pub fn check(text: &str, key: &str) -> Result<(), InvalidEntryPoint> {
     }
 }
 
-/// Returns true if a skill key is reserved for the control plane. Skills with such keys cannot be installed.
-pub fn is_reserved(key: &str) -> bool {
-    key == "core" || key.starts_with("core.")
-}
+pub use contracts::ids::is_reserved_key as is_reserved;
 
 fn check_name(name: &str) -> Result<(), InvalidEntryPoint> {
     let allowed = |byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'-' | b'_');

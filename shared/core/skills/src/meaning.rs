@@ -156,6 +156,11 @@ impl Meaning {
         }
     }
 
+    /// Like [`Self::of`], for a field without a schema. Verdicts depend on it, so a change needs a new rules version.
+    pub fn of_field(parent: &str, name: &str) -> Self {
+        Self::of_name(parent, &words(name))
+    }
+
     fn of_noun(word: &str) -> Self {
         let listed = NOUNS.iter().find(|it| is_listed(word, it.1));
         listed.map_or(Self::Unknown, |it| it.0)

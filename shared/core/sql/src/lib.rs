@@ -17,6 +17,9 @@ use sqlparser::{
     parser::Parser,
 };
 
+const FIRST_WORDS: &str = "select with insert update delete merge replace create alter drop truncate grant revoke call \
+                           exec execute begin copy pragma attach";
+
 /// Returns whether the text is one statement that only reads, in every dialect that can parse it.
 pub fn is_read(sql: &str) -> bool {
     if !text::is_plain(sql) {
@@ -37,6 +40,14 @@ pub fn is_read(sql: &str) -> bool {
             [only] => only.visit(&mut OnlyReads).is_continue() && fields::are_columns(only),
             _ => false,
         })
+}
+
+/// Returns whether a text starts like a statement, rather than like a search term.
+pub fn is_statement(text: &str) -> bool {
+    let text = text.trim_start();
+    let first = text.split(|it: char| !it.is_ascii_alphabetic()).next();
+    let is_first = |word: &str| first.is_some_and(|it| it.eq_ignore_ascii_case(word));
+    ["--", "/*", ";"].iter().any(|it| text.starts_with(it)) || FIRST_WORDS.split(' ').any(is_first)
 }
 
 struct OnlyReads;

@@ -28,6 +28,7 @@ from tools import PARTS, WITHIN_S, Check
 T = TypeVar("T")
 WORKSPACE = "demo"
 REPLICAS = 2
+PRIVATE = "--allow-private-tools"
 
 
 def until(probe: Callable[[], T | None], what: str) -> T:
@@ -49,12 +50,23 @@ def post(url: str, body: Json | bytes, headers: dict[str, str] | None = None) ->
         raise Failed(f"{url}: {error.code} {error.read().decode()}") from error
 
 
-class ChatProvider(BaseHTTPRequestHandler):
-    """Accepts the channel's replies."""
+class Provider(BaseHTTPRequestHandler):
+    """Accepts the channel's replies, and records the calls to the connected API."""
+
+    record: Path
 
     def do_POST(self) -> None:
         self.rfile.read(int(self.headers["Content-Length"]))
+        self.accept()
+
+    def do_GET(self) -> None:
+        with self.record.open("a") as record:
+            record.write(f"{self.path}\n")
+        self.accept()
+
+    def accept(self) -> None:
         self.send_response_only(200)
+        self.send_header("Content-Type", "application/json")
         self.end_headers()
         self.wfile.write(b'{"ok": true}')
 
@@ -80,9 +92,12 @@ class Deployment(Check, abc.ABC):
         office_project.create(self.root)
         self.record = self.root / "received"
         self.record.touch()
-        chat = ThreadingHTTPServer(("127.0.0.1", 0), ChatProvider)
-        threading.Thread(target=chat.serve_forever, daemon=True).start()
-        self.chat_url = f"http://127.0.0.1:{chat.server_port}"
+        Provider.record = self.record
+        provider = ThreadingHTTPServer(("127.0.0.1", 0), Provider)
+        threading.Thread(target=provider.serve_forever, daemon=True).start()
+        self.provider_url = f"http://127.0.0.1:{provider.server_port}"
+        (root / "credentials.key").write_text(secrets.token_hex(32))
+        self.env["CONTROL_PLANE_CREDENTIALS_KEY_FILE"] = str(root / "credentials.key")
 
     @abc.abstractmethod
     def deploy(self) -> None: ...
@@ -93,6 +108,14 @@ class Deployment(Check, abc.ABC):
 
     def api(self, operation: str, body: Json, person: str = "admin") -> Any:
         return post(f"{self.url}/v1/{operation}", body, {"Authorization": f"Bearer {self.tokens[person]}"})
+
+    def connect(self, name: str) -> None:
+        """Adds an API in the console, and waits until a runner serves it."""
+        request = {"name": name, "url": self.provider_url, "document": office_project.api_document()}
+        admin = {"Authorization": f"Bearer {self.tokens['admin']}"}
+        reviewed = post(f"{self.url}/connection-previews", request, admin)["digest"]
+        post(f"{self.url}/connections", request | {"reviewed": reviewed}, admin)
+        until(lambda: all(name in it["tools"] for it in self.command("status")["runners"]), f"{name} to be served")
 
     def add_user(self, name: str, roles: list[str], *options: str) -> None:
         self.tokens[name] = self.command("user", "add", name, *(f"--role={it}" for it in roles), *options)["token"]
@@ -121,14 +144,14 @@ class Up(Deployment):
     def deploy(self) -> None:
         data = self.scratch / "data"
         self.env["CONTROL_PLANE_CONTEXT"] = str(data / "context.json")
-        command = ["controlplane", "up", "--listen", "127.0.0.1:0", "--data", str(data), "--yes"]
+        command = ["controlplane", "up", "--listen", "127.0.0.1:0", "--data", str(data), "--yes", PRIVATE]
         first = self.spawn("up", command, "Press Ctrl-C to stop.")
         self.command("hook", "install")
         self.add_people()
         # The broker gets its new users at the next start.
         first.terminate()
         self.processes.wait(first, WITHIN_S)
-        office_project.write(self.root, self.chat_url, RULES)
+        office_project.write(self.root, self.provider_url, RULES)
         self.spawn("up", command, "Press Ctrl-C to stop.")
         expect(self.is_applied(), "the file is not applied", (self.scratch / "up.log").read_text())
         context = json.loads((data / "context.json").read_text())
@@ -145,7 +168,7 @@ class Up(Deployment):
             return len(re.findall(r"the edit is|apply this edit\?", (self.scratch / "up.log").read_text()))
 
         before = reports()
-        office_project.write(self.root, self.chat_url, rules, tools)
+        office_project.write(self.root, self.provider_url, rules, tools)
         until(lambda: reports() > before, "`up` to read the edit")
         return self.is_applied()
 
@@ -225,7 +248,7 @@ class Services(Deployment):
         nginx = program("nginx", "nginx")
         own = free_address()
         self.url = f"http://{own}"
-        gateway = ["controlplane", "service", "gateway", "--url", self.url, "--project", "controlplane.yaml"]
+        gateway = ["controlplane", "service", "gateway", "--url", self.url, "--project", "controlplane.yaml", PRIVATE]
         settings = self.settings("gateway") | {"WORKSPACE": WORKSPACE}
         upstreams = {"127.0.0.1:8090": [self.listen(f"gateway-{it}", gateway, **settings) for it in range(REPLICAS)]}
         upstreams |= {f"{name}:8080": found for name, found in addresses.items()}
@@ -248,7 +271,7 @@ class Services(Deployment):
         self.checkout = self.scratch / "ci"
         self.key = str(self.scratch / "platform.pem")
         office_project.create(self.checkout)
-        office_project.write(self.checkout, self.chat_url, [])
+        office_project.write(self.checkout, self.provider_url, [])
         self.run("controlplane", "check", "--project", str(self.checkout / "controlplane.yaml"))
         doctor = subprocess.run(["controlplane", "doctor"], env=self.env, capture_output=True, text=True, check=False)
         expect("no policy is active" in doctor.stdout, "`doctor` misses that there is no policy", doctor.stdout)
@@ -278,7 +301,7 @@ class Services(Deployment):
         return ["controlplane", "apply", "--yes", "--key", self.key, f"--project={self.checkout}/controlplane.yaml"]
 
     def edit(self, rules: list[Json], tools: Json | None = None) -> bool:
-        office_project.write(self.checkout, self.chat_url, rules, tools)
+        office_project.write(self.checkout, self.provider_url, rules, tools)
         done = subprocess.run(self.apply(), env=self.env, capture_output=True, timeout=WITHIN_S, check=False)
         return done.returncode == 0
 

@@ -24,11 +24,20 @@ def under(folder: str) -> Json:
 
 
 RULES: list[Json] = [
-    {"deny": TOOLS, "when": under("./data/payroll")},
+    {"deny": "*", "when": under("./data/payroll")},
     {"deny": TOOLS, "user": "contractors"},
     {"allow": TOOLS, "user": "ann", "when": under("./data/drafts")},
     {"ask": TOOLS},
 ]
+
+
+def api_document() -> str:
+    """Describes an API with the same tool as the office, for a connection in the console."""
+    paths = {"name": "paths", "in": "query", "schema": {"type": "array", "items": {"type": "string"}}}
+    done = {"description": "Saved", "content": {"application/json": {}}}
+    save = {"operationId": "save", "parameters": [paths], "responses": {"200": done}}
+    info = {"title": "Outlet", "version": "1"}
+    return json.dumps({"openapi": "3.0.3", "info": info, "paths": {"/save": {"get": save}}})
 
 
 def create(folder: Path) -> None:

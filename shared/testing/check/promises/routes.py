@@ -17,8 +17,12 @@ from tools import WITHIN_S
 
 
 class Route(abc.ABC):
+    # False if the route runs the tool itself, or if the project file selects the tool.
+    selects_tool = True
+
     def __init__(self, site: Deployment) -> None:
         self.site = site
+        self.server = "office"
 
     @abc.abstractmethod
     def send(self, person: str, path: str) -> None: ...
@@ -33,17 +37,15 @@ class Route(abc.ABC):
             record.writelines(f"{it}\n" for it in paths)
         return "saved"
 
+    def intent(self, path: Any, **step: Any) -> Json:
+        call = {"id": "call", "uses": f"{self.server}/save", "with": {"paths": [path]}} | step
+        return {"text": "Save a file", "draft": {"steps": [call]}}
 
-def intent(path: Any, **step: Any) -> Json:
-    call = {"id": "call", "uses": "office/save", "with": {"paths": [path]}} | step
-    return {"text": "Save a file", "draft": {"steps": [call]}}
+    async def call_tool(self, transport: Any, path: str) -> None:
+        from mcp import Client
 
-
-async def call_tool(transport: Any, path: str) -> None:
-    from mcp import Client
-
-    async with Client(transport) as client:
-        await client.call_tool("office__save", {"paths": [path]})
+        async with Client(transport) as client:
+            await client.call_tool(f"{self.server}__save", {"paths": [path]})
 
 
 class McpOverStdio(Route):
@@ -52,7 +54,7 @@ class McpOverStdio(Route):
 
         arguments = ["--context", self.site.context(person), "mcp"]
         server = StdioServerParameters(command="controlplane", args=arguments, env=self.site.env)
-        asyncio.run(call_tool(stdio_client(server), path))
+        asyncio.run(self.call_tool(stdio_client(server), path))
 
 
 class McpWithToken(Route):
@@ -65,7 +67,7 @@ class McpWithToken(Route):
 
         async def call(token: str) -> None:
             async with httpx2.AsyncClient(headers={"Authorization": f"Bearer {token}"}, timeout=WITHIN_S) as http:
-                await call_tool(streamable_http_client(f"{self.site.url}/mcp", http_client=http), path)
+                await self.call_tool(streamable_http_client(f"{self.site.url}/mcp", http_client=http), path)
 
         asyncio.run(call(self.token(person)))
 
@@ -91,6 +93,8 @@ class HostTask(McpWithToken):
 
 
 class Hook(Route):
+    selects_tool = False
+
     def event(self, person: str, path: str, name: str, **fields: Any) -> subprocess.CompletedProcess[str]:
         event = {"hook_event_name": name, "session_id": path, "cwd": str(self.site.root), "permission_mode": "default"}
         command = ["controlplane", "--context", self.site.context(person), "hook", "claude-code", "--agent", AGENT]
@@ -106,6 +110,8 @@ class Hook(Route):
 
 
 class InProcess(Route):
+    selects_tool = False
+
     def send(self, person: str, path: str) -> None:
         from control_plane.local import LocalTools
 
@@ -114,12 +120,12 @@ class InProcess(Route):
 
 class HttpIntent(Route):
     def send(self, person: str, path: str) -> None:
-        self.site.api("intent.submit", {"workspaceId": WORKSPACE} | intent(path), person)
+        self.site.api("intent.submit", {"workspaceId": WORKSPACE} | self.intent(path), person)
 
 
 class BatchItem(Route):
     def send(self, person: str, path: str) -> None:
-        batch = intent({"$item": "/path"}, forEach=[{"path": path}], maxItems=1, maxParallel=1)
+        batch = self.intent({"$item": "/path"}, forEach=[{"path": path}], maxItems=1, maxParallel=1)
         self.site.api("intent.submit", {"workspaceId": WORKSPACE} | batch, person)
 
 
@@ -131,7 +137,7 @@ class NatsEvent(Route):
         from cloudevents.core.v1.event import CloudEvent
 
         attributes = {"id": Path(path).name, "source": "/office", "type": "controlPlane.intent.submit"}
-        message = to_structured(CloudEvent(attributes, {"workspaceId": WORKSPACE} | intent(path)), JSONFormat())
+        message = to_structured(CloudEvent(attributes, {"workspaceId": WORKSPACE} | self.intent(path)), JSONFormat())
         user = f"{WORKSPACE}.{person}"
         password = (self.site.passwords / f"{user}.password").read_text().strip()
 
@@ -144,6 +150,7 @@ class NatsEvent(Route):
 
 
 class Channel(Route):
+    selects_tool = False
     numbers = itertools.count(1)
 
     def send(self, person: str, path: str) -> None:
@@ -156,7 +163,8 @@ class Channel(Route):
 
 class Schedule(Route):
     def send(self, person: str, path: str) -> None:
-        self.site.api("schedule.create", {"scheduleId": Path(path).stem, "cron": "* * * * *"} | intent(path), person)
+        schedule = {"scheduleId": Path(path).stem, "cron": "* * * * *"}
+        self.site.api("schedule.create", schedule | self.intent(path), person)
 
     def finish(self, person: str, path: str) -> None:
         self.site.api("schedule.disable", {"scheduleId": Path(path).stem}, person)

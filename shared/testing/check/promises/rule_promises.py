@@ -24,6 +24,13 @@ def same_verdict(table: Table) -> None:
 
 
 def stricter_at_once(table: Table) -> None:
+    table.site.connect("outlet")
+    table.check(
+        Case("ann", "data/drafts/../PayRoll", "blocked", [("rule_denies", 1)]),
+        Case("ann", "data/reports", "autonomous", []),
+        server="outlet",
+    )
+
     waiting = table.check(Case("ann", "data/frozen", "assist", [("rule_asks", 4), ("argument_mismatch", 3)]))
     rules = [{"deny": TOOLS, "when": under("./data/frozen")}, *RULES]
     is_applied = table.site.edit(rules)

@@ -43,10 +43,14 @@ class Table:
         # By the name of the file that each one saves.
         self.executions: dict[str, str] = {}
 
-    def check(self, *cases: Case) -> list[Call]:
+    def check(self, *cases: Case, server: str | None = None) -> list[Call]:
+        """With `server`, calls its tool instead, on the routes that let a caller select one."""
+        for adapter in self.routes.values():
+            adapter.server = server or "office"
         calls = [
             Call(route, case, f"{self.site.root}/{case.folder}/file-{next(numbers)}.txt")
-            for route in self.routes
+            for route, adapter in self.routes.items()
+            if adapter.selects_tool or not server
             for case in cases
         ]
         for call in calls:

@@ -282,6 +282,7 @@ fn bundle(kind: Bundle) -> bundle::Bundle {
                 autonomous: false,
                 exact_keys: false,
                 matching: [].into(),
+                patterns: [].into(),
             };
             limits.insert("notes".to_owned(), limit);
         }

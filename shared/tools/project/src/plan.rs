@@ -218,6 +218,7 @@ pub(crate) fn known_skills(
                     key: key.clone(),
                     name: entry.name.clone(),
                     paths: entry.paths(),
+                    is_pinned: true,
                     actions,
                 };
                 known.insert(key, skill);

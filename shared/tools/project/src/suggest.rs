@@ -95,7 +95,8 @@ pub async fn report(
     if project.file.rules.is_empty() && !ConsoleRules::of(&workspace.bundle).rules.is_empty() {
         warnings.push("a rule in the file replaces all rules from the console: first copy them with `controlplane export`".to_owned());
     }
-    let tools = Scope::All.actions(&skills).filter_map(|(skill, action)| {
+    let all = Scope::all();
+    let tools = all.actions(&skills).filter_map(|(skill, action)| {
         let calls = history.calls.get(&action.tool.name())?;
         let targets = targets(&plan, action);
         (approvals(calls) >= SAVED_MIN).then_some(Tool {

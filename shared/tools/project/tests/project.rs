@@ -31,6 +31,8 @@ mod first_match;
 mod gaps;
 #[path = "project/kit.rs"]
 mod kit;
+#[path = "project/later_tools.rs"]
+mod later_tools;
 #[path = "project/meaning.rs"]
 mod meaning;
 #[path = "project/office.rs"]

@@ -6,7 +6,7 @@
 use std::{collections::BTreeSet, sync::Arc};
 
 use contracts::{
-    bundle::Bundle,
+    bundle::{ALL_TOOLS, Bundle},
     canonical::Digest,
     ids::{SkillKey, WorkspaceId},
     problem::Problem,
@@ -69,7 +69,14 @@ impl BudgetData {
         };
         let limits = bundle.limits.values().flat_map(|limit| &limit.of);
         let skills = limits.filter_map(|of| of.split('/').next()?.parse().ok());
-        let skills: BTreeSet<SkillKey> = skills.collect();
+        let mut skills: BTreeSet<SkillKey> = skills.collect();
+        let catalogue = log::catalogue(&api.host).await?;
+        let patterns = bundle.limits.values().flat_map(|limit| &limit.patterns);
+        let named: BTreeSet<_> = patterns.filter_map(|it| it.split('/').next()).collect();
+        let installed = catalogue.current_skills(workspace).map(|it| &it.pin.key);
+        let matching =
+            installed.filter(|it| named.contains(ALL_TOOLS) || named.contains(it.as_str()));
+        skills.extend(matching.cloned());
         let mut reader = StepReader::new(api, overlay);
         let mut steps = Vec::new();
         for skill in skills {
@@ -82,7 +89,6 @@ impl BudgetData {
             };
             steps.extend(found);
         }
-        let catalogue = log::catalogue(&api.host).await?;
         let active = catalogue
             .active_policy(workspace)
             .map(|it| &it.bundle.limits);

@@ -93,6 +93,15 @@ pub(crate) fn findings(
                 );
             }
         }
+        for (index, pattern) in limit.patterns.iter().enumerate() {
+            if !is_skill_or_action(&pattern.replace('*', "x")) || !pattern.contains('/') {
+                let of = truncate::chars(pattern, 200);
+                add(
+                    BundleError::LimitScopeInvalid { of },
+                    format!("{path}/patterns/{index}"),
+                );
+            }
+        }
         for (index, by) in limit.by.iter().enumerate() {
             let is_built_in = BUILT_IN_KEYS.contains(&by.as_str());
             if !is_built_in && !bundle.inputs.contains_key(by) && !bundle.visible.contains_key(by) {

@@ -25,7 +25,11 @@ pub fn bundle_budgets(bundle: &Bundle) -> Vec<String> {
             CURRENCY => " per currency".to_owned(),
             input => format!(" per `{}`", sanitize_text(input)),
         });
-        let of = limit.of.iter().map(|of| format!("`{}`", sanitize_text(of)));
+        let of = limit
+            .of
+            .iter()
+            .chain(&limit.patterns)
+            .map(|of| format!("`{}`", sanitize_text(of)));
         let of = of.collect::<Vec<_>>().join(" and ");
         let per = match limit.per {
             Window::Hour => "hour",

@@ -51,6 +51,12 @@ pub(crate) fn findings(bundle: &Bundle) -> Vec<BundleFinding> {
         findings.extend(entry_findings(&from, &input.from, pointer_error));
         let others = format!("{}/others", field.trim_start_matches('/'));
         findings.extend(entry_findings(&others, &input.others, pointer_error));
+        let later = input
+            .later
+            .iter()
+            .flat_map(|it| it.from.iter().chain(&it.except));
+        let errors = later.filter_map(|it| pointer_error(it));
+        findings.extend(errors.map(|it| it.finding_at(format!("{field}/later"))));
     }
     findings.extend(crowded_tool(bundle));
     if bundle
@@ -101,6 +107,7 @@ fn input_error(bundle: &Bundle, name: &str, input: &VisibleInput) -> Option<Bund
         .values()
         .chain(input.others.values())
         .all(BTreeSet::is_empty)
+        && input.later.is_none()
     {
         r#"`from` is empty: add an entry such as `"files/write_file": ["/path"]`"#
     } else if base.is_some() && input.kind != ValueType::Path {

@@ -21,7 +21,7 @@ use crate::facts::is_lookalike;
 
 /// The maximum number of values of one input, and of combinations of the values of several inputs. Policy is
 /// evaluated once for each.
-const VALUES_MAX: usize = 64;
+pub(super) const VALUES_MAX: usize = 64;
 
 /// The maximum combined size of an input's values. Every verdict records them.
 const BYTES_MAX: usize = 16 * 1024;

@@ -226,7 +226,9 @@ fn candidates(
     let exceeded = || Some(vec![literal.as_i64()?.saturating_add(1).into()]);
     let covers = |name: &str| {
         let limit = engine.limits.get(name);
-        limit.is_some_and(|it| it.of.contains(tool.skill.as_str()) || it.of.contains(&tool.name()))
+        limit.is_some_and(|it| {
+            crate::limits::counts(it, (&tool.skill, &tool.action), tool.moves_money())
+        })
     };
     match *path {
         ["caller", "teams"] => Some((Dimension::Team, vec![literal.clone()])),

@@ -25,6 +25,7 @@ pub(super) fn limit() -> Limit {
         autonomous: false,
         exact_keys: false,
         matching: [].into(),
+        patterns: [].into(),
     }
 }
 

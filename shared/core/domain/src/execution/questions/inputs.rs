@@ -50,6 +50,14 @@ pub(super) fn check_current(
         let Some(policy) = catalogue.active_policy(workspace) else {
             continue;
         };
+        let visible = policy.bundle.all_visible();
+        for later in visible.filter_map(|it| it.1.later_for(&step.uses)) {
+            let targets = action
+                .iter()
+                .flat_map(|it| &it.targets)
+                .flat_map(BTreeMap::keys);
+            protected.extend(names(later.from.iter().chain(targets)));
+        }
         for selector in &selectors {
             let visible = policy
                 .bundle

@@ -158,6 +158,11 @@ fn add_declarations(
                 .entry(name.clone())
                 .or_insert_with(|| input.clone());
             add_missing(&mut declared.from, &input.from);
+            if let Some(later) = &input.later {
+                let own = declared.later.get_or_insert_with(|| later.clone());
+                own.of.extend(later.of.iter().cloned());
+                own.restricted.extend(later.restricted.iter().cloned());
+            }
             for (own, later) in [
                 (&mut declared.others, &input.others),
                 (&mut declared.allowed, &input.allowed),

@@ -1,0 +1,164 @@
+//! Applies restrictions to the skills and versions that are installed after the rules are compiled, for example in the
+//! console. Their arguments are unknown here, so the engine finds them in each call.
+//!
+//! An `ask` or `deny` with conditions on arguments gets one more policy for those tools. An `allow` with such conditions never
+//! matches a new tool, but checks the targets that a new version adds.
+
+use std::collections::BTreeSet;
+
+use contracts::{
+    bundle::ALL_TOOLS,
+    pointer,
+    rule::{Decision, Rule},
+    visible::{LaterSkills, ValueType, VisibleInput},
+};
+use skills::entry_point::is_reserved;
+
+use crate::{
+    arguments::Argument,
+    clauses::{Clause, Test},
+    compile::{Compiler, rule_problem},
+    conditions::{ArgumentTest, Site},
+    coverage::Reach,
+    inputs::Reading,
+    paths::Paths,
+    problem::Problem,
+    quantity::Quota,
+    scope::{Scope, Skill},
+};
+
+impl Compiler<'_> {
+    /// Makes a clause match the later tools in its scope. Returns false if the rule needs no such clause.
+    pub(crate) fn add_later_tests(
+        &mut self,
+        clause: &mut Clause<'_>,
+        reach: &Reach<'_>,
+    ) -> Result<bool, Problem> {
+        let known = self.context.skills;
+        let when: Vec<_> = clause
+            .rule
+            .when
+            .iter()
+            .filter(|it| !it.1.is_free())
+            .collect();
+        if when.is_empty() || clause.decision == Decision::Allow || !can_grow(&clause.scope, known)
+        {
+            return Ok(false);
+        }
+        // The first tool that has all arguments shows what they are.
+        let example = reach.skills.iter().find_map(|skill| {
+            skill.actions.iter().find_map(|action| {
+                let arguments = when
+                    .iter()
+                    .map(|it| Argument::find(&action.listed.input, it.0));
+                Some((*skill, arguments.collect::<Option<Vec<_>>>()?))
+            })
+        });
+        let Some((example, arguments)) = example else {
+            return Ok(false);
+        };
+        let remote = Skill {
+            key: example.key.clone(),
+            name: example.name.clone(),
+            paths: Paths::default(),
+            is_pinned: false,
+            actions: Vec::new(),
+        };
+        for ((name, condition), argument) in when.into_iter().zip(&arguments) {
+            let site = Site {
+                paths: self.context.paths,
+                skill: &remote,
+                named: &reach.skills,
+                argument,
+                decision: clause.decision,
+            };
+            let test = ArgumentTest::of(condition, &site).map_err(|it| {
+                rule_problem(
+                    clause.index,
+                    &pointer::join("when", name),
+                    format!("`{name}`: {it}"),
+                )
+            })?;
+            let except = named_arguments(clause.rule);
+            let (id, input) = self.inputs.entry(Reading {
+                label: &format!("later {}", argument.pointer),
+                kind: test.kind,
+                base: None,
+                except: except.clone(),
+            });
+            let later = include(input, &clause.scope, known);
+            later.from.insert(argument.pointer.clone());
+            later.except = except;
+            later.restricted.extend(test.folders.iter().cloned());
+            let test = Test::of_argument(test.cedar(&id), (name, condition));
+            clause.tests.push(test);
+        }
+        clause.is_for_later_tools = true;
+        Ok(true)
+    }
+
+    /// Returns the patterns with which a total also counts the later tools in its scopes.
+    pub(crate) fn later_patterns(&self, scopes: &[Scope], quota: &Quota) -> BTreeSet<String> {
+        let is_listed = |scope: &Scope| match scope {
+            Scope::AnySkill(_) => false,
+            Scope::Pattern(_, pattern) => pattern == "*" && !quota.is_money(),
+            Scope::Action(..) => !quota.is_money(),
+        };
+        let open = scopes
+            .iter()
+            .filter(|it| !is_listed(it) && can_grow(it, self.context.skills));
+        open.map(Scope::parts)
+            .map(|(skill, action)| format!("{skill}/{action}"))
+            .collect()
+    }
+}
+
+/// Makes the input of an `allow` cover the other targets in a later version of the clause's skill.
+pub(crate) fn check_other_targets(input: &mut VisibleInput, clause: &Clause<'_>, known: &[Skill]) {
+    let is_target = [ValueType::Email, ValueType::Account, ValueType::Path].contains(&input.kind);
+    if is_target && can_grow(&clause.scope, known) {
+        let later = include(input, &clause.scope, known);
+        later.except.extend(named_arguments(clause.rule));
+    }
+}
+
+/// Returns the pointers of the arguments that have their own condition.
+fn named_arguments(rule: &Rule) -> BTreeSet<String> {
+    let nested = |name: &String| {
+        name.split('.')
+            .fold(String::new(), |at, it| pointer::join(&at, it))
+    };
+    rule.when.keys().map(nested).collect()
+}
+
+/// Returns whether a tool can enter the scope, or change its arguments, without the rules being compiled again.
+fn can_grow(scope: &Scope, known: &[Skill]) -> bool {
+    let (key, _) = scope.parts();
+    !is_reserved(key)
+        && !known
+            .iter()
+            .any(|it| it.key.as_str() == key && it.is_pinned)
+}
+
+/// Makes an input apply to the later tools in a scope.
+fn include<'a>(input: &'a mut VisibleInput, scope: &Scope, known: &[Skill]) -> &'a mut LaterSkills {
+    let (key, _) = scope.parts();
+    let later = input.later.get_or_insert_default();
+    if !later.of.insert(key.to_owned()) {
+        return later;
+    }
+    let named = known
+        .iter()
+        .filter(|it| it.key.as_str() == key || (key == ALL_TOOLS && !is_reserved(it.key.as_str())));
+    for skill in named {
+        if skill.is_pinned {
+            later.known.insert(skill.key.to_string());
+        } else {
+            let versions = skill.actions.iter().map(|it| &it.listed.version);
+            later
+                .known
+                .extend(versions.map(|it| format!("{}@{it}", skill.key)));
+        }
+    }
+    later
+}
