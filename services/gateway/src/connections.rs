@@ -4,12 +4,11 @@
 //! Nothing in a request can specify a command, a variable or a file on any machine.
 //!
 //! * `routes`: the HTTP endpoints; `caller`: calls the API with the request's own credentials
-//! * `discovery`: validates a request, and lists the server's tools; `coverage`: the rules that will not cover them
+//! * `discovery`: validates a request, and lists the server's tools
 //! * `changes`: adds and removes a connection; `publisher`: signs its tools
 
 mod caller;
 mod changes;
-mod coverage;
 mod discovery;
 mod publisher;
 mod routes;

@@ -124,7 +124,8 @@ pub async fn run(
             "ARCHIVING IS DISABLED and the log's streams will grow without bound: set `{}` for the projector",
             edge::config::names::ARCHIVER_PASSWORD_FILE
         );
-        return reporter.set(BackupState::Off);
+        reporter.set(BackupState::Off);
+        return reporter.report_fence(&host).await;
     };
     let archiver = tokio::select! {
         archiver = connect(&host, &options, live) => archiver,
@@ -140,6 +141,7 @@ pub async fn run(
     };
     tokio::join!(
         archiving,
+        reporter.report_fence(&host).boxed(),
         backup::run(&host, &archiver, positions.clone(), &reporter).boxed()
     );
 }

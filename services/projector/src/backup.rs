@@ -10,12 +10,12 @@ use contracts::{
     operations::health::{BackupReport, BackupState},
     position::Positions,
 };
-use edge::config::archive::BACKUP_REPORT;
+use edge::{config::archive::BACKUP_REPORT, serve::restore::watch_fence};
 use futures::FutureExt as _;
 use host::{failpoint, process::Host};
 use journal::{
     format_error_chain,
-    generation::StorageError,
+    generation::{Fence, StorageError},
     jetstream::{Archiver, Cleaner, Shipper},
     request::{Incoming, Reply, Requests},
 };
@@ -55,14 +55,25 @@ impl Reporter {
     }
 
     pub fn set(&self, state: BackupState) {
-        self.report.send_replace(BackupReport::new(state));
+        self.set_with_lag(state, Duration::ZERO);
     }
 
-    fn set_failing(&self, lag: Duration) {
-        self.report.send_replace(BackupReport {
-            state: BackupState::Failing,
-            lag_seconds: lag.as_secs(),
+    fn set_with_lag(&self, state: BackupState, lag: Duration) {
+        self.report.send_modify(|report| {
+            report.state = state;
+            report.lag_seconds = lag.as_secs();
         });
+    }
+
+    /// The services that a fence stops cannot report why they are gone.
+    pub async fn report_fence(&self, host: &Host) {
+        let report = |fence: Option<Fence>| {
+            self.report
+                .send_modify(|it| it.replaced_at = fence.map(|it| it.restored_at));
+        };
+        host.shutdown
+            .run_until_cancelled(watch_fence(host, report))
+            .await;
     }
 }
 
@@ -200,7 +211,7 @@ impl Lag {
             let lag = self.since.elapsed();
             host.metrics.archiving.set_backup_lag(lag);
             if lag >= OUTAGE {
-                reporter.set_failing(lag);
+                reporter.set_with_lag(BackupState::Failing, lag);
             }
             if self.prints && !self.is_printed && lag >= OUTAGE {
                 self.is_printed = true;

@@ -24,3 +24,11 @@ test('the health page names a failing backup and a tool that is not running', ()
     ['runner', ['n1']],
   ]);
 });
+
+test('the health page reports only the restore that has replaced the installation', () => {
+  const backup = { state: 'failing', lagSeconds: 20, replacedAt: '2026-03-02T14:00:00.000Z' } as const;
+  const replicas = [{ service: 'projector', host: 'n1', sessionKeys: [], backup }];
+  expect(reportedProblems({ replicas })).toEqual([
+    'A restore has replaced this installation. Use the restored one.',
+  ]);
+});

@@ -10,7 +10,6 @@ use contracts::{
     ids::SkillKey,
     manifest::SkillManifest,
     operations::{
-        approval::ApprovalSummary,
         bounds::LIMIT_MAX,
         skill::{SkillStatus, SkillSummary},
     },
@@ -148,7 +147,7 @@ impl Endpoint {
             }
         }
         self.store.delete(&name, position.as_ref()).await?;
-        if let Err(failure) = cancel_waiting(&caller, &skills).await {
+        if let Err(failure) = cancel_stranded(&caller, &skills).await {
             tracing::debug!(
                 error = failure.chain(),
                 "the waiting calls of a removed connection fail once they are approved"
@@ -182,21 +181,11 @@ impl Endpoint {
     }
 }
 
-/// Lets their agents and approvers know at once, instead of after a vote that has no effect.
-async fn cancel_waiting(caller: &Caller, skills: &[SkillKey]) -> Result<(), Failure> {
-    let input = json!({ "all": true, "limit": LIMIT_MAX });
-    let waiting: Vec<ApprovalSummary> =
-        calls::all_items(&caller.api, OperationName::ApprovalList, input).await?;
-    for approval in waiting {
+async fn cancel_stranded(caller: &Caller, skills: &[SkillKey]) -> Result<(), Failure> {
+    for approval in calls::waiting_calls(&caller.api).await? {
         if approval.uses.is_some_and(|it| skills.contains(&it.key)) {
-            let input = json!({
-                "executionId": approval.execution_id, "cancelledBy": caller.principal.id,
-                "reason": "its tool was removed in the console",
-            });
-            match caller.command(OperationName::ExecutionCancel, &input).await {
-                Err(failure) if failure.status() != Some(409) => return Err(failure),
-                Ok(_) | Err(_) => {}
-            }
+            let reason = "its tool was removed in the console";
+            calls::cancel_waiting(&caller.api, approval.execution_id, reason).await?;
         }
     }
     Ok(())

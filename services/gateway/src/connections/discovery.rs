@@ -74,8 +74,6 @@ pub struct Preview {
     pub digest: Digest,
     /// Whether connecting also makes the policy trust the gateway's key.
     pub changes_trust: bool,
-    /// Names the rules and budgets that must be applied again.
-    pub warning: Option<String>,
     tools: Vec<PreviewedTool>,
     notes: Vec<String>,
 }
@@ -329,7 +327,6 @@ fn describe(
         preview: Preview {
             digest,
             changes_trust: false,
-            warning: None,
             tools: tools.collect(),
             notes,
         },

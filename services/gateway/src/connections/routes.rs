@@ -121,7 +121,6 @@ async fn preview(host: Host, request: Request) -> Response {
     let (signer, _) = endpoint.check(&found, &caller, position.as_ref()).await?;
     let mut preview = found.preview;
     preview.changes_trust = signer.needs_trust();
-    preview.warning = signer.bundle().and_then(super::coverage::warning);
     Ok(Json(json!(preview)))
 }
 

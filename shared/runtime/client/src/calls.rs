@@ -6,8 +6,9 @@ use contracts::{
     hold::PROPAGATION_DELAY_MAX,
     ids::{ExecutionId, SkillKey, SkillVersion},
     manifest::SkillManifest,
-    operations::principal,
-    operations::{execution, policy, skill, trace},
+    operations::{
+        approval::ApprovalSummary, bounds::LIMIT_MAX, execution, policy, principal, skill, trace,
+    },
     position::Positions,
     problem::Code,
     registry::OperationName,
@@ -229,5 +230,32 @@ pub fn if_permitted<T>(result: Result<T, Failure>) -> Result<Option<T>, Failure>
     match result {
         Err(failure) if failure.status() == Some(403) => Ok(None),
         result => result.map(Some),
+    }
+}
+
+/// Returns the calls that wait for anyone's approval.
+pub async fn waiting_calls(api: &Api) -> Result<Vec<ApprovalSummary>, Failure> {
+    let input = json!({ "all": true, "limit": LIMIT_MAX });
+    all_items(api, OperationName::ApprovalList, input).await
+}
+
+/// Cancels a call whose tool is gone, so that its agent and its approvers learn that before a vote that has no effect. Does
+/// nothing if the call has ended.
+pub async fn cancel_waiting(
+    api: &Api,
+    execution: ExecutionId,
+    reason: &str,
+) -> Result<Option<Positions>, Failure> {
+    #[derive(Deserialize)]
+    struct Output {
+        position: Option<Positions>,
+    }
+    let input = json!({ "executionId": execution, "cancelledBy": api.principal, "reason": reason });
+    match api
+        .call::<Output>(OperationName::ExecutionCancel, &input)
+        .await
+    {
+        Err(failure) if failure.status() == Some(409) => Ok(None),
+        cancelled => Ok(cancelled?.position),
     }
 }

@@ -2518,6 +2518,8 @@ export type BackupState = "current" | "off" | "starting" | "failing";
 export interface BackupReport {
   /** For how long the current shipment has been trying. */
   lagSeconds: number;
+  /** When a restore replaced this installation. Its backup then no longer protects anything. */
+  replacedAt?: string;
   state: BackupState;
 }
 
@@ -3104,7 +3106,29 @@ export interface Limit {
   matching?: string[];
   /** The actions to count: `skill.key` for all actions of a skill, or `skill.key/action` for one. */
   of: string[];
+  /**
+   * Patterns for further actions to count, such as those that are installed later: `skill.key/refund_*`, or `*\/*` for
+   * all that are not built in. If `by` has `currency`, only those that move money count.
+   */
+  patterns?: string[];
   per: Window;
+}
+
+/**
+ * How to read an input without knowing the skill's schema. Every field of a call whose name or value shows that it is a
+ * recipient, an account, a path or SQL counts as another target of an input of that type.
+ */
+export interface LaterSkills {
+  /** JSON pointers to the fields that do not count as other targets. */
+  except?: string[];
+  /** JSON pointers to the input's own values. */
+  from?: string[];
+  /** The skills that the input's other fields describe: `skill.key` or `skill.key@version`. */
+  known?: string[];
+  /** The keys of the skills, or `*` for all that are not built in. */
+  of?: string[];
+  /** For the type `path`: the folders that policies deny or require approval for. */
+  restricted?: string[];
 }
 
 /** How the values of a visible input are parsed and normalized. */
@@ -3125,6 +3149,8 @@ export interface VisibleInput {
    * list.
    */
   from: Record<string, string[]>;
+  /** How to read this input for the skills and versions that are installed after the bundle was written. */
+  later?: LaterSkills;
   /**
    * Like `from`, for a call's other targets of the same kind. Policy is also evaluated with each of them in this
    * input's place.

@@ -240,7 +240,6 @@ impl<H: Host> Applier<'_, H> {
         Ok(())
     }
 
-    /// Lets their agents and approvers know at once, instead of after a vote that has no effect.
     async fn cancel_stranded(&mut self) -> Result<(), Failure> {
         for (id, tool) in crate::changes::stranded(self.project, self.workspace) {
             let reason = if self.project.file.tools.contains_key(&tool) {
@@ -248,15 +247,8 @@ impl<H: Host> Applier<'_, H> {
             } else {
                 format!("its tool was removed from {FILE_NAME}")
             };
-            let input =
-                json!({ "executionId": id, "cancelledBy": self.admin.principal, "reason": reason });
-            match self
-                .send(self.admin, OperationName::ExecutionCancel, &input)
-                .await
-            {
-                Err(failure) if failure.status() == Some(409) => {}
-                cancelled => cancelled?,
-            }
+            let position = calls::cancel_waiting(self.admin, id, &reason).await?;
+            self.advance(position);
         }
         Ok(())
     }

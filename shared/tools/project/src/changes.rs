@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use contracts::{
-    bundle::Bundle,
+    bundle::{Bundle, DEVELOPMENT},
     ids::{ExecutionId, PrincipalId, SkillKey},
     operations::{action::ActionSummary, policy::MESSAGE_CHARS_MAX, skill::SkillStatus},
     plan::Verdict,
@@ -20,6 +20,7 @@ use rules::{
 };
 use serde::Serialize;
 use serde_json::json;
+use skills::publisher;
 
 use crate::{
     file::Rule,
@@ -127,6 +128,13 @@ fn tool_changes(project: &Project, workspace: &Workspace, earlier: &Record) -> V
             "{sign} tool {name}: {}",
             entry.summary()
         )));
+        let may_be_connected = publisher::owner(&workspace.skills, name.as_str())
+            .is_some_and(|it| [publisher::CONSOLE, DEVELOPMENT].contains(&it));
+        if sign == "~" && !earlier.tools.contains_key(name) && may_be_connected {
+            changes.push(Change::confirmed(format!(
+                "! this replaces the installed tool {name}, and deletes any connection that the console has for it; removing the entry restores neither"
+            )));
+        }
     }
     let removed = earlier
         .tools

@@ -13,7 +13,7 @@ use client::{failure::Failure, input::InputText};
 use contracts::{
     bundle::Bundle,
     facts::ActorType,
-    ids::SkillKey,
+    ids::{PrincipalId, SkillKey},
     notice::NoticeRule,
     operations::{schedule::ScheduleSummary, several::Several, skill::SkillStatus},
     principal::PrincipalSource,
@@ -27,7 +27,7 @@ use rules::{
 };
 use serde_json::{Value, json};
 
-pub use self::connections::Connected;
+pub use self::connections::{Connected, Connections};
 use crate::{
     clients::conversion::Converter,
     file::{ProjectFile, Schedule, Text, Tool},
@@ -144,6 +144,7 @@ impl Export {
     /// Describes a workspace that has the applied file `project`, and further tools from the console.
     pub fn of_project(
         project: &Project,
+        workspace: &Workspace,
         connections: Vec<Connected>,
         root: &Path,
     ) -> Result<Self, Failure> {
@@ -160,6 +161,15 @@ impl Export {
             ));
             export.add_connection(connected, root)?;
         }
+        let managed = Record::of(&workspace.bundle).principals;
+        let others = workspace.principals.iter().flatten().filter(|it| {
+            it.revoked_at.is_none()
+                && it.source == PrincipalSource::Api
+                && !managed.contains(&it.id)
+        });
+        export
+            .notes
+            .extend(others.map(|it| omitted_principal(&it.id)));
         if root != project.root {
             export.notes.push(format!(
                 "copy the files that `{}` refers to from `{}`",
@@ -284,9 +294,7 @@ impl Export {
                 Some(ActorType::User) if !roles.is_empty() => {
                     self.file.people.insert(id.clone(), Several::of(roles));
                 }
-                Some(_) | None => self.notes.push(format!(
-                    "`{id}` is omitted: manage it with `controlplane user`"
-                )),
+                Some(_) | None => self.notes.push(omitted_principal(id)),
             }
         }
     }
@@ -330,6 +338,10 @@ impl Export {
             ));
         }
     }
+}
+
+fn omitted_principal(id: &PrincipalId) -> String {
+    format!("`{id}` is omitted: manage it with `controlplane user`")
 }
 
 fn mcp_tool(tools: &McpTools, converter: &mut Converter<'_>) -> Tool {

@@ -13,7 +13,7 @@ use contracts::{
     facts::ActorType,
     operations::{
         action::ActionSummary,
-        approval::{self, ApprovalSummary},
+        approval::ApprovalSummary,
         bounds::LIMIT_MAX,
         principal::{self, PrincipalSummary},
         schedule::ScheduleSummary,
@@ -42,7 +42,7 @@ pub struct Workspace {
     pub schedules: Option<Vec<ScheduleSummary>>,
     /// The teams that identity providers map groups to.
     pub groups: Option<BTreeSet<String>>,
-    /// The first page of pending approvals.
+    /// The pending approvals that the caller may read.
     pub approvals: Vec<ApprovalSummary>,
 }
 
@@ -101,16 +101,13 @@ impl Workspace {
                 fields.extend(at_least.iter().map(|it| ("atLeast".to_owned(), json!(it))));
             }
         }
-        let pending = json!({ "all": true, "limit": LIMIT_MAX });
-        let pending: Option<approval::ListOutput> =
-            if_permitted(api.call(OperationName::ApprovalList, &pending).await)?;
         let first_page: Option<principal::ListOutput> = if_permitted(
             api.call(OperationName::PrincipalList, &json!({ "limit": 1 }))
                 .await,
         )?;
         Ok(Self {
             groups: first_page.map(|it| it.groups.unwrap_or_default()),
-            approvals: pending.map(|it| it.items).unwrap_or_default(),
+            approvals: if_permitted(calls::waiting_calls(api).await)?.unwrap_or_default(),
             location,
             bundle,
             version,

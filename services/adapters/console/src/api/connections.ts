@@ -21,7 +21,6 @@ export interface ConnectionRequest {
 export interface ConnectionPreview {
   digest: string;
   changesTrust: boolean;
-  warning: string | null;
   tools: (Pick<ActionSummary, 'effect' | 'risk'> & { name: string; description: string | null })[];
   notes: string[];
 }

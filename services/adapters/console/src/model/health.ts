@@ -28,6 +28,7 @@ export function reportedProblems({ replicas = [], runners = [] }: Health): strin
     }
   }
   for (const { host, backup } of replicas) {
+    if (backup?.replacedAt) return ['A restore has replaced this installation. Use the restored one.'];
     if (backup?.state === 'failing') problems.add(`The projector on ${host} cannot write the backup.`);
   }
   return [...problems];

@@ -89,6 +89,9 @@ message! {
         state: BackupState,
         /// For how long the current shipment has been trying.
         lag_seconds: u64,
+    }, optional {
+        /// When a restore replaced this installation. Its backup then no longer protects anything.
+        replaced_at: String,
     }
 
     output ToolStatus {
@@ -131,6 +134,7 @@ impl BackupReport {
         Self {
             state,
             lag_seconds: 0,
+            replaced_at: None,
         }
     }
 }

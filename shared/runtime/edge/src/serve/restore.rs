@@ -1,11 +1,12 @@
 //! What a restore requires of the services: those of the original stop, and those of the copy start only on a complete log.
 
-use std::{sync::Arc, time::Duration};
+use std::{convert::Infallible, sync::Arc, time::Duration};
 
 use contracts::event::Service;
 use host::process::Host;
 use journal::{
     format_error_chain,
+    generation::Fence,
     jetstream::{JetStreamJournal, RestoreMark},
 };
 use tokio::time::{sleep, timeout};
@@ -52,11 +53,21 @@ pub(super) async fn enforce_fence(host: &Arc<Host>) -> anyhow::Result<()> {
         anyhow::bail!("{fence}");
     }
     let host = Arc::clone(host);
-    tokio::spawn(async move { host.shutdown.run_until_cancelled(watch_fence(&host)).await });
+    tokio::spawn(async move {
+        let stop = |fence: Option<Fence>| {
+            if let Some(fence) = fence {
+                host.fail(fence.to_string());
+            }
+        };
+        host.shutdown
+            .run_until_cancelled(watch_fence(&host, stop))
+            .await
+    });
     Ok(())
 }
 
-async fn watch_fence(host: &Host) {
+/// Passes on the result of each successful check.
+pub async fn watch_fence(host: &Host, found: impl Fn(Option<Fence>)) -> Infallible {
     let mut has_warned = false;
     loop {
         sleep(FENCE_INTERVAL).await;
@@ -64,8 +75,8 @@ async fn watch_fence(host: &Host) {
             continue;
         }
         let reason = match timeout(CHECK_TIMEOUT, host.journal.fence()).await {
-            Ok(Ok(Some(fence))) => return host.fail(fence.to_string()),
-            Ok(Ok(None)) => {
+            Ok(Ok(fence)) => {
+                found(fence);
                 has_warned = false;
                 continue;
             }

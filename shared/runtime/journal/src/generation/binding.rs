@@ -38,7 +38,7 @@ pub(super) struct Description {
 /// A restore's order that a generation's installation must cause no further effects.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Fence {
-    restored_at: String,
+    pub restored_at: String,
     file: String,
     location: String,
 }

@@ -2472,6 +2472,8 @@ class BackupReport(TypedDict):
 
     # For how long the current shipment has been trying.
     lagSeconds: int
+    # When a restore replaced this installation. Its backup then no longer protects anything.
+    replacedAt: NotRequired[str]
     state: BackupState
 
 ToolState = Literal["starting", "running", "standby", "differs", "failed", "not_installed"]
@@ -3010,7 +3012,18 @@ class Limit(TypedDict):
     matching: NotRequired[list[str]]
     # The actions to count: `skill.key` for all actions of a skill, or `skill.key/action` for one.
     of: list[str]
+    # Patterns for further actions to count, such as those that are installed later: `skill.key/refund_*`, or `*/*` for
+    # all that are not built in. If `by` has `currency`, only those that move money count.
+    patterns: NotRequired[list[str]]
     per: Window
+
+LaterSkills = TypedDict("LaterSkills", {
+    "except": "NotRequired[list[str]]",
+    "from": "NotRequired[list[str]]",
+    "known": "NotRequired[list[str]]",
+    "of": "NotRequired[list[str]]",
+    "restricted": "NotRequired[list[str]]",
+})
 
 # How the values of a visible input are parsed and normalized.
 ValueType = Literal["string", "integer", "boolean", "number", "path", "url", "email", "account", "command", "sql"]
@@ -3019,6 +3032,7 @@ VisibleInput = TypedDict("VisibleInput", {
     "allowed": "NotRequired[dict[str, list[str]]]",
     "base": "NotRequired[str]",
     "from": "dict[str, list[str]]",
+    "later": "NotRequired[LaterSkills]",
     "others": "NotRequired[dict[str, list[str]]]",
     "restricted": "NotRequired[dict[str, list[str]]]",
     "type": "ValueType",

@@ -100,6 +100,11 @@ pub async fn reported(api: &Api) -> Option<Finding> {
 
 /// One projector is enough to keep the backup current.
 pub fn evaluate_reports(replicas: &[ReplicaStatus]) -> Option<Finding> {
+    if services::replacement(replicas).is_some() {
+        return Some(Finding::problem_without_advice(
+            "a restore has replaced this installation, so no restore will use its newer events",
+        ));
+    }
     let reports = replicas.iter();
     let reports: Vec<_> = reports
         .filter_map(|it| Some((&it.host, it.backup.as_ref()?)))

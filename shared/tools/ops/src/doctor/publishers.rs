@@ -1,11 +1,33 @@
-//! Checks that the active policy still trusts the publisher, key and provenance of each installed skill.
+//! Checks that the active policy still trusts the publisher, key and provenance of each installed skill, and that a shared
+//! control plane is not set up for development.
 
 use client::calls;
-use contracts::operations::skill::UntrustedSkill;
+use contracts::{bundle::Trust, operations::skill::UntrustedSkill};
 
 use super::{finding::Finding, setup::Setup};
 
 pub async fn check(setup: &Setup) -> Vec<Finding> {
+    let mut findings = check_skills(setup).await;
+    if setup.directory.is_none()
+        && let Some(api) = setup.api("admin")
+        && let Ok(policy) = calls::policy(&api, None, None).await
+    {
+        findings.extend(evaluate_trust(&policy.bundle.trust));
+    }
+    findings
+}
+
+/// A workspace keeps the publishers of `up` when it is restored elsewhere.
+pub fn evaluate_trust(trust: &Trust) -> Option<Finding> {
+    (trust.is_development() && !trust.publishers.is_empty()).then(|| {
+        Finding::warning(
+            "the policy trusts only development publishers, so one administrator may be enough to lower a risk",
+            "in production, add another provenance to a publisher under `trust` in the policy",
+        )
+    })
+}
+
+async fn check_skills(setup: &Setup) -> Vec<Finding> {
     let Some(api) = setup.api("submitter") else {
         return Vec::new();
     };

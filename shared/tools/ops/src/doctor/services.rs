@@ -32,6 +32,10 @@ pub async fn findings(api: &Api) -> Result<Vec<Finding>, Finding> {
     let cause = match health.await {
         Ok(Ok(health)) => {
             let replicas = health.replicas.as_deref().unwrap_or_default();
+            // Its services have stopped on purpose, and must not be started.
+            if let Some(finding) = replacement(replicas) {
+                return Ok(vec![finding]);
+            }
             let keys = compare_keys(replicas);
             let runners = health.runners.unwrap_or_default();
             let credential_keys = compare_credential_keys(replicas, &runners);
@@ -57,6 +61,18 @@ pub async fn findings(api: &Api) -> Result<Vec<Finding>, Finding> {
     ))
 }
 
+/// Reports that a projector has found the fence of a restore.
+pub fn replacement(replicas: &[ReplicaStatus]) -> Option<Finding> {
+    let mut reports = replicas.iter().filter_map(|it| it.backup.as_ref());
+    let time = reports.find_map(|it| it.replaced_at.as_ref())?;
+    Some(Finding::problem(
+        sanitize_text(&format!(
+            "a restore replaced this installation at {time}, so it accepts no work"
+        )),
+        "use the restored one; if that never ran, the executor's log names the file that undoes this",
+    ))
+}
+
 /// Every gateway and runner must be able to decrypt the connections that any gateway stores.
 pub fn compare_credential_keys(
     replicas: &[ReplicaStatus],
@@ -66,6 +82,12 @@ pub fn compare_credential_keys(
         .iter()
         .filter_map(|it| Some((GATEWAY, &it.host, it.credential_keys.as_ref()?)))
         .collect();
+    let advice = format!("give all gateways and runners the same `{CREDENTIALS_KEY_VARIABLE}`");
+    if !gateways.is_empty() && !runners.is_empty() && gateways.iter().all(|it| it.2.is_empty()) {
+        let text =
+            "no gateway has a credentials key, so the console cannot connect or remove tools";
+        return Some(Finding::warning(text, advice));
+    }
     let runners = runners.iter();
     let runners = runners.filter_map(|it| Some(("runner", &it.host, it.credential_keys.as_ref()?)));
     let readers: Vec<_> = gateways.iter().copied().chain(runners).collect();
@@ -75,8 +97,7 @@ pub fn compare_credential_keys(
         let text = format!(
             "the {service} on {reader} lacks the credentials key of the gateway on {writer}, so tools from the console can fail"
         );
-        let advice = format!("give all gateways and runners the same `{CREDENTIALS_KEY_VARIABLE}`");
-        Some(Finding::problem(sanitize_text(&text), advice))
+        Some(Finding::problem(sanitize_text(&text), &advice))
     })
 }
 

@@ -17,6 +17,7 @@ use crate::{
     clients::conversion::Converter,
     file::{Text, Tool},
     variables::{has_reference, is_secret},
+    workspace::Workspace,
 };
 
 pub struct Connected {
@@ -24,9 +25,16 @@ pub struct Connected {
     exported: Exported,
 }
 
-impl Connected {
-    /// Returns the connections that the caller may export.
-    pub async fn fetch(api: &Api) -> Result<Vec<Self>, Failure> {
+/// The connections to export.
+#[derive(Default)]
+pub struct Connections {
+    pub all: Vec<Connected>,
+    /// Why others are omitted.
+    pub notes: Vec<String>,
+}
+
+impl Connections {
+    pub async fn fetch(api: &Api, workspace: &Workspace) -> Result<Self, Failure> {
         #[derive(Deserialize)]
         struct List {
             items: Vec<Item>,
@@ -35,21 +43,40 @@ impl Connected {
         struct Item {
             name: SkillKey,
         }
-        let mut connected = Vec::new();
-        let list: Option<List> = if_available(api.get(CONNECTIONS).await)?;
+        let mut found = Self::default();
+        let list: Option<List> =
+            found.if_available(api.get(CONNECTIONS).await, "any tool from the console")?;
         for Item { name } in list.into_iter().flat_map(|it| it.items) {
-            let exported = if_available(api.get(&format!("{CONNECTIONS}/{name}")).await)?;
-            connected.extend(exported.map(|exported| Self { name, exported }));
+            if workspace.actions.iter().all(|it| it.skill_key != name) {
+                found
+                    .notes
+                    .push(format!("`{name}` is omitted, because it is disabled"));
+                continue;
+            }
+            let exported = api.get(&format!("{CONNECTIONS}/{name}")).await;
+            let exported = found.if_available(exported, &format!("`{name}`"))?;
+            found
+                .all
+                .extend(exported.map(|exported| Connected { name, exported }));
         }
-        Ok(connected)
+        Ok(found)
     }
-}
 
-/// The export names every installed tool that it omits.
-fn if_available<T>(result: Result<T, Failure>) -> Result<Option<T>, Failure> {
-    match result {
-        Err(failure) if failure.lacks_gateway() || failure.status() == Some(403) => Ok(None),
-        result => result.map(Some),
+    fn if_available<T>(
+        &mut self,
+        result: Result<T, Failure>,
+        what: &str,
+    ) -> Result<Option<T>, Failure> {
+        let cause = match &result {
+            Err(failure) if failure.status() == Some(502) => "the gateway is unreachable",
+            Err(failure) if failure.status() == Some(403) => "you lack a grant for tools",
+            // The installation hosts no connections, or has lost this one. The export names every tool that it omits.
+            Err(failure) if failure.lacks_gateway() => return Ok(None),
+            Ok(_) | Err(_) => return result.map(Some),
+        };
+        self.notes
+            .push(format!("{what} is omitted, because {cause}"));
+        Ok(None)
     }
 }
 

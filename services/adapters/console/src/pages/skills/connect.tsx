@@ -176,11 +176,6 @@ function Review({
           approval. If an effect is wrong, connect the tools, and add a rule that denies that tool or asks for
           approval before any agent uses it. A tool that the server adds or changes later is not used.
         </p>
-        {preview.warning && (
-          <p class="note note-failed" role="alert">
-            <Message text={preview.warning} />
-          </p>
-        )}
         {preview.changesTrust && (
           <p class="note">
             This also changes the policy to trust tools from the console. Anyone who may install tools can

@@ -431,3 +431,45 @@ fn a_tool_that_is_starting_is_not_reported_as_unserved() {
     then(&findings, &[(State::Warning, "`shop` is still starting")]);
     assert_eq!(skills.into_keys().collect::<Vec<_>>(), ["bank"]);
 }
+
+#[test]
+fn gateways_without_a_credentials_key_are_reported_if_there_is_a_runner() {
+    let given = |keys: &[&str], runners: usize| {
+        let gateway = serde_json::json!({ "service": "gateway", "host": "n1", "sessionKeys": [], "credentialKeys": keys });
+        let runner = serde_json::json!({ "host": "n1", "tools": {}, "places": {} });
+        let runners = vec![serde_json::from_value(runner).unwrap(); runners];
+        let gateways = [serde_json::from_value(gateway).unwrap()];
+        Vec::from_iter(ops::doctor::services::compare_credential_keys(
+            &gateways, &runners,
+        ))
+    };
+    then(
+        &given(&[], 1),
+        &[(State::Warning, "no gateway has a credentials key")],
+    );
+    then(&given(&[], 0), &[]);
+    then(&given(&["key"], 1), &[]);
+}
+
+#[tokio::test]
+async fn a_shared_context_learns_of_development_trust_and_of_the_checks_that_it_may_not_run() {
+    let world = World::up().await;
+    let doctor = |who: &str| {
+        let identity = serde_json::json!({ "id": who, "token": world.context_field(&format!("/identities/{who}/token")) });
+        let context = serde_json::json!({
+            "url": world.context_field("/url"), "workspace": "demo", "streams": 1, "identities": { who: identity },
+        });
+        let files = directory();
+        let file = files.path().join("login.json");
+        fs::write(&file, context.to_string()).unwrap();
+        type_in(&["doctor", "--context", file.to_str().unwrap()])
+    };
+    doctor("admin").stdout_has("trusts only development publishers");
+    doctor("desktop-agent").stdout_has("needs the grant `health.read`");
+    assert!(
+        !world
+            .type_in(&["doctor"])
+            .out
+            .contains("development publishers")
+    );
+}

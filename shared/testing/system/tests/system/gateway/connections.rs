@@ -2,9 +2,17 @@
 
 mod replicas;
 
-use std::{fs, path::PathBuf};
+use std::{
+    fs,
+    path::PathBuf,
+    sync::{Arc, Mutex},
+};
 
-use axum::{Json, Router, http::HeaderMap, routing::any};
+use axum::{
+    Json, Router,
+    http::{HeaderMap, Uri},
+    routing::any,
+};
 use reqwest::Method;
 use serde_json::{Value, json};
 use testkit::time::poll;
@@ -12,6 +20,7 @@ use testkit::time::poll;
 use crate::{
     cli::{assert_contains, run},
     mock::ThreadServer,
+    people::users::as_user,
     projects::call,
     storage::backups::{backup, finish_review, restore},
     world::{Answer, World, command, directory},
@@ -237,13 +246,110 @@ async fn the_calls_of_a_removed_or_disabled_connection_never_run_with_a_later_on
     await_outcome(&world, &second, "cancelled").await;
 }
 
-async fn ask_before_calls(world: &World) {
-    let prepared = post(
-        world,
-        "/v1/policy.prepare",
-        &json!({ "rules": [{ "ask": "shop" }] }),
-    )
+#[tokio::test]
+async fn a_connection_obeys_a_correction_and_a_hold() {
+    let notes = Arc::new(Mutex::new(Vec::new()));
+    let recorded = Arc::clone(&notes);
+    let record = move |uri: Uri| async move {
+        recorded
+            .lock()
+            .unwrap()
+            .push(uri.query().unwrap().to_owned());
+        Json(json!({}))
+    };
+    let shop = ThreadServer::start(Router::new().fallback(any(record)));
+    let world = up().await;
+    connect(&world, &mut connection(&shop, &json!({ "type": "string" }))).await;
+    ask_before_calls(&world).await;
+    let waiting = call(&world, "list", "typo").await;
+    let id = waiting["executionId"].as_str().unwrap();
+    let inputs = json!({ "note": "corrected" }).to_string();
+    world.ask(&[
+        "execution",
+        "correct",
+        id,
+        "call",
+        "--inputs",
+        &inputs,
+        "--reason",
+        "a typo",
+    ]);
+    poll("the correction waits", async || {
+        world.ask(&["approvals"]).to_string().contains("corrected")
+    })
     .await;
+    world.ask(&["hold", "place", "--publisher", "development"]);
+    // The approver who corrected the call may not approve it.
+    let added = world.ask(&["user", "add", "carol", "--role=approver"]);
+    as_user(
+        &world,
+        "carol",
+        added["token"].as_str().unwrap(),
+        &["approve", id, "--yes"],
+    )
+    .exits(0);
+    world.wait_until(id, "execution.held").await;
+    assert!(notes.lock().unwrap().is_empty());
+    world.ask(&["hold", "lift", "--publisher", "development"]);
+    await_outcome(&world, &waiting, "done").await;
+    assert_eq!(*notes.lock().unwrap(), ["note=corrected"]);
+}
+
+#[tokio::test]
+async fn a_file_can_name_a_connection_and_export_explains_what_it_omits() {
+    let shop = shop();
+    let world = up().await;
+    connect(&world, &mut connection(&shop, &json!({ "type": "string" }))).await;
+    let files = directory();
+    let path = |name: &str| files.path().join(name).display().to_string();
+    fs::write(path("rules.yaml"), "rules: [{ deny: shop/list }]").unwrap();
+    let check = ["check", "--project", &path("rules.yaml")];
+    crate::world::type_in(&check)
+        .exits(1)
+        .stderr_has("unknown tool");
+    world
+        .type_in(&check)
+        .exits(0)
+        .stdout_has("that it does not list");
+
+    let disabled = world.ask(&["skill", "disable", "shop", "--reason", "leaked"]);
+    world.ask(&[
+        "skill",
+        "list",
+        "--at-least",
+        disabled["position"].as_str().unwrap(),
+    ]);
+    export(&world, &path("all.yaml"), &key_file(&world))
+        .exits(0)
+        .stdout_has("`shop` is omitted, because it is disabled");
+    assert!(
+        !fs::read_to_string(path("all.yaml"))
+            .unwrap()
+            .contains("shop")
+    );
+}
+
+#[tokio::test]
+async fn an_export_without_the_document_of_an_api_fails() {
+    let shop = shop();
+    let mut world = up().await;
+    connect(&world, &mut connection(&shop, &json!({ "type": "string" }))).await;
+    await_credentials(&world, 1).await;
+    world.stop().await;
+    fs::remove_dir_all(world.path("connection-documents")).unwrap();
+    fs::write(key_file(&world), "2".repeat(64)).unwrap();
+    start_again(&mut world, &[]).await;
+    export(&world, &world.scratch("all.yaml"), &key_file(&world))
+        .exits(1)
+        .stdout_has("save the OpenAPI document of `shop`");
+}
+
+async fn ask_before_calls(world: &World) {
+    activate(world, &json!([{ "ask": "shop" }])).await;
+}
+
+async fn activate(world: &World, rules: &Value) {
+    let prepared = post(world, "/v1/policy.prepare", &json!({ "rules": rules })).await;
     let activation = json!({ "bundle": prepared["bundle"], "basedOn": prepared["basedOn"] });
     post(world, "/v1/policy.activate", &activation).await;
 }
@@ -369,26 +475,22 @@ async fn an_outdated_copy_does_not_bring_back_a_removed_connection() {
 }
 
 #[tokio::test]
-async fn the_preview_names_the_rules_that_will_not_cover_a_new_tool() {
+async fn the_rules_for_every_tool_cover_a_later_connection() {
     let shop = shop();
     let world = up().await;
     let mut request = connection(&shop, &json!({ "type": "string" }));
-    connect(&world, &mut request).await;
-    let rules =
-        json!([{ "ask": "*", "only": "writes" }, { "deny": "*", "when": { "note": "secret" } }]);
-    let prepared = post(&world, "/v1/policy.prepare", &json!({ "rules": rules })).await;
-    let activation = json!({ "bundle": prepared["bundle"], "basedOn": prepared["basedOn"] });
-    let activated = post(&world, "/v1/policy.activate", &activation).await;
-    world.ask(&[
-        "policy",
-        "list",
-        "--at-least",
-        activated["position"].as_str().unwrap(),
-    ]);
     request["name"] = json!("outlet");
-    let preview = post(&world, "/connection-previews", &request).await;
-    assert_contains(
-        preview["warning"].as_str().unwrap(),
-        "the new tools: rule 2.",
-    );
+    connect(&world, &mut request).await;
+    let rules = json!([
+        { "deny": "*", "when": { "note": "secret" } },
+        { "allow": "*/li*", "limit": "1 call per month" },
+    ]);
+    activate(&world, &rules).await;
+    request["name"] = json!("shop");
+    connect(&world, &mut request).await;
+    let call = async |note| call(&world, "list", note).await["outcome"].clone();
+    assert_eq!(call("secret").await, "denied");
+    assert_eq!(call("a").await, "done");
+    assert_eq!(call("b").await, "waiting");
+    world.replays_without_differences();
 }

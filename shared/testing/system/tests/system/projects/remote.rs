@@ -205,6 +205,20 @@ fn apply_copy(world: &World, shop: &Shop, rest: &str) -> String {
 }
 
 #[tokio::test]
+async fn apply_names_a_removed_person_who_keeps_access() {
+    let world = World::up().await;
+    let file = world.scratch("people.yaml");
+    let apply = |text: &str| {
+        fs::write(&file, text).unwrap();
+        world.type_in(&["apply", "--project", &file, "--yes"])
+    };
+    apply("people: { approver: approver }").exits(0);
+    apply("people: {}")
+        .exits(0)
+        .stdout_has("`approver` keeps access");
+}
+
+#[tokio::test]
 async fn a_confirmation_does_not_undo_what_was_applied_while_it_waited() {
     let shop = Shop::new("");
     let world = shop.up().await;

@@ -1,7 +1,9 @@
 //! `check`: shows what happens to the calls of each tool, and fails on a rule that cannot work.
 
-use client::failure::Failure;
-use contracts::ids::SkillKey;
+use std::time::Duration;
+
+use client::{calls, failure::Failure};
+use contracts::{ids::SkillKey, registry::OperationName};
 use host::clock::{Ambient as _, System};
 use local::up::project::{
     new_workspace,
@@ -16,11 +18,15 @@ use project::{
 };
 use serde_json::json;
 use terminal::{screen::count, session::GlobalArgs};
+use tokio::time::timeout;
 
 use crate::{
     arguments::ProjectArgs,
     output::{protection, rules},
 };
+
+/// How long an unreachable control plane can delay the report of an error.
+const FETCH_TIMEOUT: Duration = Duration::from_secs(3);
 
 #[derive(Debug, clap::Args)]
 pub struct Args {
@@ -82,7 +88,10 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
         None
     };
     let is_live = live.is_some();
-    let plan = Plan::new(&project, &live.unwrap_or_else(new_workspace))?;
+    let plan = match live {
+        Some(workspace) => Plan::new(&project, &workspace)?,
+        None => Box::pin(plan_elsewhere(&project, global)).await?,
+    };
     if args.call.is_present() {
         return args.call.run(&project, &plan, is_live, screen);
     }
@@ -140,6 +149,34 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
         lines.join("\n")
     });
     Ok(())
+}
+
+/// Needs no control plane, unless the file has errors. Its rules may then name tools from the console, as they can for `apply`.
+async fn plan_elsewhere(project: &Project, global: &GlobalArgs) -> Result<Plan, Failure> {
+    let failure = match Plan::new(project, &new_workspace()) {
+        Ok(plan) => return Ok(plan),
+        Err(failure) => failure,
+    };
+    let fetch = async {
+        let api = global.session("admin").ok()?.api;
+        let actions = calls::all_items(&api, OperationName::ActionList, json!({}));
+        Some((
+            timeout(FETCH_TIMEOUT, actions).await.ok()?.ok()?,
+            api.workspace,
+        ))
+    };
+    let Some((actions, id)) = fetch.await else {
+        return Err(failure);
+    };
+    let workspace = Workspace {
+        actions,
+        ..new_workspace()
+    };
+    let mut plan = Plan::new(project, &workspace)?;
+    plan.warnings.push(format!(
+        "the file depends on tools that workspace `{id}` has, but that it does not list: `controlplane export` writes their entries"
+    ));
+    Ok(plan)
 }
 
 /// Returns `None` if the control plane is not running.

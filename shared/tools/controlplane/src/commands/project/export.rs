@@ -13,7 +13,7 @@ use local::up::{
 };
 use project::{
     bundle_directory,
-    export::{CEDAR_DIRECTORY, Connected, Export},
+    export::{CEDAR_DIRECTORY, Connections, Export},
     loaded::{Project, lock_path},
     workspace::{Location, Workspace},
 };
@@ -85,21 +85,27 @@ async fn describe(
     let data = global.context_sibling("");
     let is_local = global.selected_workspace().is_none();
     let saved = is_local.then(|| Saved::read(&data)).flatten();
-    let connected = Connected::fetch(&session.api).await?;
     let mut workspace = Workspace::fetch(&session.api, Location::Remote, None).await?;
+    let Connections {
+        all: connected,
+        notes,
+    } = Connections::fetch(&session.api, &workspace).await?;
+    let generated = local::up::project::new_workspace();
+    if let Some(principals) = &mut workspace.principals {
+        principals.retain(|it| generated.principal(it.id.as_str()).is_none());
+    }
     let status = saved.map(|it| it.current(&data, Some(&workspace.bundle)));
     if let Some(status) = status.as_ref().filter(|it| it.state == State::Applied) {
-        if connected.is_empty() {
+        if connected.is_empty() && notes.is_empty() {
             return Err(Failure::Usage(format!(
                 "`{}` is applied, and no tool is connected in the console: use that file",
                 status.file.display()
             )));
         }
-        return Export::of_project(&Project::load(&status.file)?, connected, root);
-    }
-    let generated = local::up::project::new_workspace();
-    if let Some(principals) = &mut workspace.principals {
-        principals.retain(|it| generated.principal(it.id.as_str()).is_none());
+        let project = Project::load(&status.file)?;
+        let mut export = Export::of_project(&project, &workspace, connected, root)?;
+        export.notes.extend(notes);
+        return Ok(export);
     }
     let notices: ListOutput = session
         .api
@@ -109,6 +115,7 @@ async fn describe(
         bridges = Settings::saved_bridges(&data);
     }
     let mut export = Export::of(&workspace, &notices.rules, &bridges, connected, root)?;
+    export.notes.splice(..0, notes);
     if let Some(status) = status {
         let file = status.file.display();
         export.notes.push(format!("to include the entries of `{file}`, export again once `controlplane status` shows it as applied"));

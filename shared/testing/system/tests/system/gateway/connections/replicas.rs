@@ -199,6 +199,7 @@ async fn apply_takes_over_the_tools_of_the_console_and_of_up() {
     world
         .type_in(&apply)
         .exits(2)
+        .stdout_has("! this replaces the installed tool shop")
         .stderr_has("belongs to the publisher `console`");
     assert!(world.ask(&["policy", "get"])["bundle"]["project"]["tools"]["shop"].is_null());
     world

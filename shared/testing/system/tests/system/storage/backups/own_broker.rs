@@ -8,11 +8,16 @@ use journal::{
     jetstream::{Archiver, ConnectOptions, InstallOptions, install},
     layout::StreamCount,
 };
-use testkit::nats::{NatsServer, ServerOptions};
+use serde_json::json;
+use testkit::{
+    nats::{NatsServer, ServerOptions},
+    process::Process,
+};
 
 use super::{events_of, finish_review};
 use crate::{
     cli::{read_json, run},
+    support::agent::eventually,
     world::{World, command, type_in},
 };
 
@@ -96,4 +101,53 @@ async fn a_full_backup_outlives_the_storage_and_a_killed_restore_can_be_repeated
     assert_eq!(world.ask(&["execution", "list"])["total"], 2);
     assert_eq!(events_of(&world, &archived), events);
     world.replays_without_differences();
+}
+
+#[tokio::test]
+async fn a_projector_reports_that_a_restore_has_replaced_its_installation() {
+    let original = NatsServer::start(ServerOptions::default()).await;
+    let url = original.url();
+    let world = World::up_with(&["--nats-url", &url]).await;
+    let admin = json!({ "id": "admin", "token": world.context_field("/identities/admin/token") });
+    world.stop().await;
+    let storage = world.scratch("storage");
+    let password = world.scratch("archiver.password");
+    fs::write(&password, "unused").unwrap();
+    type_in(&["install", "--nats-url", &url, "--storage", &storage]).exits(0);
+    let address = world.scratch("projector.address");
+    let mut projector = command(&["service", "projector"]);
+    projector
+        .env("CONTROL_PLANE_NATS_URL", &url)
+        .env("CONTROL_PLANE_ARCHIVER_PASSWORD_FILE", &password)
+        .env("CONTROL_PLANE_LISTEN", "127.0.0.1:0")
+        .env("CONTROL_PLANE_ADDRESS_FILE", &address)
+        .env(
+            "CONTROL_PLANE_PRINCIPALS_FILE",
+            world.path("principals.json"),
+        )
+        .env(
+            "CONTROL_PLANE_DATABASE_URL",
+            format!("sqlite://{}", world.scratch("model")),
+        );
+    let _projector = Process::spawn("projector", projector, &world.path("projector.log"));
+    let address = eventually(|| fs::read_to_string(&address).ok()).await;
+    let context = json!({
+        "url": format!("http://{}", address.trim()), "workspace": "demo", "streams": 1, "identities": { "admin": admin },
+    });
+    let file = world.scratch("login.json");
+    fs::write(&file, context.to_string()).unwrap();
+    let status_with = async |text: &str| {
+        let status = || type_in(&["status", "--json", "--context", &file]).out;
+        eventually(|| Some(status()).filter(|it| it.contains(text))).await
+    };
+    status_with("start `controlplane service executor`").await;
+    status_with("current, according").await;
+
+    let other = NatsServer::start(ServerOptions::default()).await;
+    type_in(&["restore", &storage, "--nats-url", &other.url()]).exits(0);
+    let status = status_with("a restore replaced this installation").await;
+    assert!(
+        !status.contains("start `") && !status.contains("current,"),
+        "{status}"
+    );
 }
