@@ -24,7 +24,7 @@ import textwrap
 import threading
 import time
 import tomllib
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from pathlib import Path
@@ -89,6 +89,14 @@ def steps(page: Path) -> Iterator[Step]:
         if first == "# on your machine":
             hosts = (OPERATOR,)
         yield Step(f"{page.name}:{text[: fence.start()].count(chr(10)) + 1}", commands, hosts)
+
+
+def deployment(from_up: bool) -> tuple[str, list[Step]]:
+    """Returns the commands to run while `up` is running, and the later steps."""
+    secrets, join, install, project, backup, *restore = steps(PAGE)
+    if from_up:
+        return backup.commands, [secrets, join, *restore, project]
+    return "", [secrets, join, install, project]
 
 
 def providers() -> str:
@@ -315,10 +323,9 @@ class Production:
             host.write(f"root/{name}", text)
         self.operate("dpkg --install ./*.deb")
         self.operate("cd project; controlplane skill new greetings --language python")
-        self.run_locally()
         self.storage.create_bucket()
 
-    def run_locally(self) -> None:
+    def run_locally(self, last_commands: str) -> None:
         """Runs the project under `up`, as its author did."""
         self.hosts[OPERATOR].write("root/greet.json", json.dumps(notes_project.draft("ann")))
         self.operate(f"""cd project
@@ -326,6 +333,8 @@ class Production:
             until grep -q 'Press Ctrl-C' ../up.log; do kill -0 $! || {{ cat ../up.log; exit 1; }}; sleep 0.2; done
             controlplane intent submit Greet --draft ../greet.json --watch
             controlplane doctor
+            cd ..
+            {last_commands}
             kill $!; wait $!""")
 
     def token(self) -> str:
@@ -336,7 +345,7 @@ class Production:
         """Runs a block and returns the output from its last host."""
         if not step.hosts:
             raise Failed(f"{step.place} specifies no host")
-        commands = step.commands.replace(COPY_BUNDLES, "")
+        commands = step.commands.replace(COPY_BUNDLES, "").replace("hold lift --restore\n", "hold lift --restore --yes\n")
         if copy := COPY_PROJECT.search(commands):
             commands = commands.replace(copy[0], "")
             for name in INGRESSES:
@@ -357,8 +366,8 @@ class Production:
                 shutil.copy(self.hosts[OPERATOR].root / f"root/cluster/{name}.bundle", self.hosts[name].root / "root")
         return ended[-1].stdout
 
-    def follow_page(self, page: Path) -> None:
-        for step in steps(page):
+    def follow_all(self, page: Iterable[Step]) -> None:
+        for step in page:
             began = time.monotonic()
             output = self.follow(step)
             print(f"{time.monotonic() - began:5.1f} s  {step.place} on {', '.join(step.hosts)}", flush=True)
@@ -425,7 +434,7 @@ class Production:
         self.operate("rm cluster/passwords/executor.password")
         loss = "systemctl stop nats-server; rm -r /var/lib/nats/* /etc/nats* /etc/control-plane/joined.json"
         self.follow(Step("the loss of a host", loss, ("n3",)))
-        self.follow_page(DAY_TWO)
+        self.follow_all(steps(DAY_TWO))
         self.operate("controlplane hold lift --restore --yes")
         return self.verify(2)
 
@@ -518,7 +527,10 @@ def arguments() -> argparse.Namespace:
     parser.add_argument("--day-two", action="store_true", help="also run the commands in maintenance.md")
     parser.add_argument("--restart", type=float, metavar="R",
         help="then restart everything, one at a time, under a load of R submissions per second")  # fmt: skip
-    parser.add_argument("--lose-host", action="store_true", help="finally use the project, and kill n1 meanwhile")
+    # The people of a restored log get no invitation, which the loss of a host starts with.
+    either = parser.add_mutually_exclusive_group()
+    either.add_argument("--from-up", action="store_true", help="restore the history of `up` instead of creating a log")
+    either.add_argument("--lose-host", action="store_true", help="finally use the project, and kill n1 meanwhile")
     parser.add_argument("--keep", action="store_true", help="wait for Ctrl-C before cleaning up")
     return parser.parse_args()
 
@@ -538,7 +550,11 @@ def main() -> int:
         began = time.monotonic()
         production = Production([package.resolve() for package in given.packages], root)
         print(f"{time.monotonic() - began:5.1f} s  the hosts are running", flush=True)
-        production.follow_page(PAGE)
+        last_commands, page = deployment(given.from_up)
+        production.run_locally(last_commands)
+        production.follow_all(page)
+        if given.from_up and all(it["text"] != "Greet" for it in production.executions()):
+            raise Failed("the history of `up` is missing")
         report = production.verify(1)
         if given.day_two:
             report = production.maintain()
