@@ -4,13 +4,14 @@
 //! Nothing in a request can specify a command, a variable or a file on any machine.
 //!
 //! * `routes`: the HTTP endpoints; `caller`: calls the API with the request's own credentials
-//! * `discovery`: validates a request, and lists the server's tools
+//! * `discovery`: validates a request, and lists the server's tools; `restrictions`: the rules that they would escape
 //! * `changes`: adds and removes a connection; `publisher`: signs its tools
 
 mod caller;
 mod changes;
 mod discovery;
 mod publisher;
+mod restrictions;
 mod routes;
 
 use std::{

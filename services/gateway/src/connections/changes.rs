@@ -26,6 +26,7 @@ use super::{
     caller::{Caller, Rejection},
     discovery::{Connection, Discovered, invalid},
     publisher::Signer,
+    restrictions,
 };
 
 const CONNECTIONS_MAX: usize = 50;
@@ -52,7 +53,7 @@ impl Endpoint {
         let mut position = self.store.position().await?;
         let (mut signer, installed) = self.check(&found, &caller, position.as_ref()).await?;
         let mut missing = found.manifests;
-        missing.retain(|it| !is_installed(it, &installed));
+        missing.retain(|it| !is_listed(it, &installed));
         signer.ensure_trusted(&caller).await?;
         let mut result = Ok(());
         for (index, manifest) in missing.iter().enumerate() {
@@ -90,7 +91,11 @@ impl Endpoint {
         self.check_name(found, &installed).await?;
         let owner = skills::publisher::owner(&known, found.name.as_str());
         let signer = self.publisher.signer(caller, owner, position.cloned());
-        Ok((signer.await?, installed))
+        let signer = signer.await?;
+        if let Some(bundle) = signer.bundle() {
+            restrictions::check(found, bundle, &known)?;
+        }
+        Ok((signer, installed))
     }
 
     /// A name is also free if exactly these tools are installed but their connection is lost, or if its connection has no
@@ -207,8 +212,8 @@ fn only_installed(mut skills: Vec<SkillSummary>) -> Vec<SkillSummary> {
     skills
 }
 
-fn is_installed(manifest: &SkillManifest, installed: &[SkillSummary]) -> bool {
+pub(super) fn is_listed(manifest: &SkillManifest, skills: &[SkillSummary]) -> bool {
     let skill = &manifest.skill;
-    let mut all = installed.iter();
+    let mut all = skills.iter();
     all.any(|it| it.skill_key.as_str() == skill.key && it.version.as_str() == skill.version)
 }

@@ -7,7 +7,7 @@ use std::{fs, path::PathBuf};
 
 use client::{calls, failure::Failure};
 use contracts::{
-    bundle::{DEVELOPMENT, TrustedPublisher},
+    bundle::{Bundle, DEVELOPMENT, TrustedPublisher},
     manifest::SkillManifest,
     operations::policy::GetOutput,
     position::Positions,
@@ -95,6 +95,11 @@ impl Publisher {
 }
 
 impl Signer {
+    /// Returns `None` if the caller may not read the policy.
+    pub fn bundle(&self) -> Option<&Bundle> {
+        Some(&self.policy.as_ref()?.bundle)
+    }
+
     pub fn needs_trust(&self) -> bool {
         self.policy.is_some() && self.trusted().is_none()
     }

@@ -10,7 +10,8 @@
 //! * [`event`], [`events`]: the closed set of events, one module per writer
 //! * [`plan`], [`facts`], [`limit`], [`bundle`], [`manifest`], [`notice`], [`hold`], [`schedule`], [`task`],
 //!   [`visible`]: documents contained in events
-//! * [`rule`]: the rules that are compiled to a bundle; [`path_bounds`]: their folders, for the host of a tool
+//! * [`rule`]: the rules that are compiled to a bundle; [`path_bounds`]: their folders, for the host of a tool;
+//!   [`pattern`]: the actions that they name
 //! * [`erasure`]: the tombstone of an erased history; [`retention`]: retention rules and legal holds
 //! * [`draft`]: the schema of a plan draft, for authors; [`template`]: the syntax of an action's summary
 //! * [`operations`], [`problem`]: commands and queries, and their error responses
@@ -50,6 +51,7 @@ pub mod notice;
 pub mod object;
 pub mod operations;
 pub mod path_bounds;
+pub mod pattern;
 pub mod plan;
 pub mod pointer;
 pub mod position;

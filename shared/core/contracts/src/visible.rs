@@ -6,8 +6,8 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    bundle::ALL_TOOLS,
-    ids::{Pin, is_reserved_key},
+    ids::{ActionName, Pin},
+    pattern::matches_action,
 };
 
 /// An input that policies read as `context.inputs.<name>`, without a change to any manifest.
@@ -33,7 +33,7 @@ pub struct VisibleInput {
     /// For the type `path`: the folders that a symbolic link must not lead into, by skill or action.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub restricted: BTreeMap<String, BTreeSet<String>>,
-    /// How to read this input for the skills and versions that are installed after the bundle was written.
+    /// How to read this input without a schema, which also works for the skills that are installed later.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub later: Option<LaterSkills>,
 }
@@ -43,12 +43,12 @@ pub struct VisibleInput {
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default, rename_all = "camelCase", deny_unknown_fields)]
 pub struct LaterSkills {
-    /// The keys of the skills, or `*` for all that are not built in.
+    /// Patterns for the actions, such as `skill.key/send_*`, or `*/*` for all that are not built in.
     pub of: BTreeSet<String>,
-    /// The skills that the input's other fields describe: `skill.key` or `skill.key@version`.
+    /// The skills to leave out, because other inputs or fields describe them: `skill.key` or `skill.key@version`.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub known: BTreeSet<String>,
-    /// JSON pointers to the input's own values.
+    /// JSON pointers to the input's own values. A list on the way needs no `*`.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub from: BTreeSet<String>,
     /// JSON pointers to the fields that do not count as other targets.
@@ -72,12 +72,14 @@ impl VisibleInput {
         }
     }
 
-    /// Returns how to read the input, if the bundle does not know this version of a skill.
-    pub fn later_for(&self, skill: &Pin) -> Option<&LaterSkills> {
+    /// Returns how to read the input for this version of an action, without its schema.
+    pub fn later_for(&self, skill: &Pin, action: &ActionName) -> Option<&LaterSkills> {
         let later = self.later.as_ref()?;
         let key = skill.key.as_str();
-        let is_named =
-            later.of.contains(key) || (later.of.contains(ALL_TOOLS) && !is_reserved_key(key));
+        let is_named = later
+            .of
+            .iter()
+            .any(|it| matches_action(it, &skill.key, action));
         let is_known = || {
             later.known.contains(key) || later.known.contains(&format!("{key}@{}", skill.version))
         };

@@ -20,18 +20,16 @@ pub mod thresholds;
 pub mod window;
 
 use contracts::{
-    bundle::ALL_TOOLS,
     canonical::Digest,
     facts::{Actor, StepFacts},
     ids::{ActionName, SkillKey},
     limit::{InputValue, Limit, LocalTime, Tally},
+    pattern::matches_action,
     time::Timestamp,
 };
 use unicode_normalization::UnicodeNormalization as _;
 
-use skills::entry_point::is_reserved;
-
-use crate::{engine::Engine, ordered::matches_pattern, resource::resource_id};
+use crate::{engine::Engine, resource::resource_id};
 
 /// The built-in keys that a limit can count by, in addition to inputs.
 pub(crate) const ACTOR: &str = "actor";
@@ -54,13 +52,7 @@ pub struct BudgetCounter {
 
 /// Returns whether a limit counts the calls to an action.
 pub fn counts(limit: &Limit, (skill, action): (&SkillKey, &ActionName), moves_money: bool) -> bool {
-    let matches = |pattern: &String| {
-        pattern.split_once('/').is_some_and(|(key, name)| {
-            let has_skill =
-                key == skill.as_str() || (key == ALL_TOOLS && !is_reserved(skill.as_str()));
-            has_skill && matches_pattern(name, action.as_str())
-        })
-    };
+    let matches = |pattern: &String| matches_action(pattern, skill, action);
     limit.of.contains(skill.as_str())
         || limit.of.contains(&resource_id(skill, action))
         || (limit.patterns.iter().any(matches) && (moves_money || !limit.by.contains(CURRENCY)))

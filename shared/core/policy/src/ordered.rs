@@ -31,7 +31,6 @@ use contracts::{
     rule::Decision,
 };
 
-pub use self::implication::matches_pattern;
 use self::labels::{ConditionLabel, RuleLabel};
 use crate::resource::resource_id;
 

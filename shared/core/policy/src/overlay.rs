@@ -160,9 +160,11 @@ impl Overlay {
             let mut pointers = entries(&input.from);
             let mut others = entries(&input.others);
             let mut restricted = entries(&input.restricted);
+            let own;
             let found;
-            if let Some(later) = input.later_for(&step.uses) {
-                pointers.extend(&later.from);
+            if let Some(later) = input.later_for(&step.uses, &step.action) {
+                own = later::locate(&later.from, inputs);
+                pointers.extend(&own);
                 restricted.extend(&later.restricted);
                 let listed = pointers.iter().chain(&others).copied().chain(&later.except);
                 found = later::targets(input.kind, inputs, listed);

@@ -39,7 +39,7 @@ pub struct Clause<'a> {
     /// The other arguments that the conditions cover, because they are targets of the same kind.
     pub covered: BTreeSet<String>,
     pub approvers: BTreeSet<Eligible>,
-    /// Whether it can match only the tools that are installed after the rules are compiled.
+    /// Whether it finds its arguments in each call, and not in the schemas.
     pub is_for_later_tools: bool,
 }
 

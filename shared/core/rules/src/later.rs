@@ -3,6 +3,9 @@
 //!
 //! An `ask` or `deny` with conditions on arguments gets one more policy for those tools. An `allow` with such conditions never
 //! matches a new tool, but checks the targets that a new version adds.
+//!
+//! A call can show a recipient, an account, a path or SQL that its schema does not. If a restriction has only such a condition,
+//! its additional policy therefore also covers the known tools. Compiling the rules again would otherwise loosen them.
 
 use std::collections::BTreeSet;
 
@@ -64,6 +67,7 @@ impl Compiler<'_> {
             is_pinned: false,
             actions: Vec::new(),
         };
+        let is_single = when.len() == 1;
         for ((name, condition), argument) in when.into_iter().zip(&arguments) {
             let site = Site {
                 paths: self.context.paths,
@@ -86,7 +90,17 @@ impl Compiler<'_> {
                 base: None,
                 except: except.clone(),
             });
-            let later = include(input, &clause.scope, known);
+            let later = include(input, &clause.scope);
+            if is_single && (is_target(test.kind) || test.kind == ValueType::Sql) {
+                // Only their own inputs can resolve a relative path.
+                let local = known.iter().filter(|it| {
+                    test.kind == ValueType::Path
+                        && (it.paths.is_local || it.paths.portable_base.is_some())
+                });
+                later.known.extend(local.map(|it| it.key.to_string()));
+            } else {
+                later.known.extend(versions(&clause.scope, known));
+            }
             later.from.insert(argument.pointer.clone());
             later.except = except;
             later.restricted.extend(test.folders.iter().cloned());
@@ -107,19 +121,21 @@ impl Compiler<'_> {
         let open = scopes
             .iter()
             .filter(|it| !is_listed(it) && can_grow(it, self.context.skills));
-        open.map(Scope::parts)
-            .map(|(skill, action)| format!("{skill}/{action}"))
-            .collect()
+        open.map(pattern).collect()
     }
 }
 
 /// Makes the input of an `allow` cover the other targets in a later version of the clause's skill.
 pub(crate) fn check_other_targets(input: &mut VisibleInput, clause: &Clause<'_>, known: &[Skill]) {
-    let is_target = [ValueType::Email, ValueType::Account, ValueType::Path].contains(&input.kind);
-    if is_target && can_grow(&clause.scope, known) {
-        let later = include(input, &clause.scope, known);
+    if is_target(input.kind) && can_grow(&clause.scope, known) {
+        let later = include(input, &clause.scope);
+        later.known.extend(versions(&clause.scope, known));
         later.except.extend(named_arguments(clause.rule));
     }
+}
+
+fn is_target(kind: ValueType) -> bool {
+    [ValueType::Email, ValueType::Account, ValueType::Path].contains(&kind)
 }
 
 /// Returns the pointers of the arguments that have their own condition.
@@ -141,24 +157,30 @@ fn can_grow(scope: &Scope, known: &[Skill]) -> bool {
 }
 
 /// Makes an input apply to the later tools in a scope.
-fn include<'a>(input: &'a mut VisibleInput, scope: &Scope, known: &[Skill]) -> &'a mut LaterSkills {
-    let (key, _) = scope.parts();
+fn include<'a>(input: &'a mut VisibleInput, scope: &Scope) -> &'a mut LaterSkills {
     let later = input.later.get_or_insert_default();
-    if !later.of.insert(key.to_owned()) {
-        return later;
-    }
+    later.of.insert(pattern(scope));
+    later
+}
+
+fn pattern(scope: &Scope) -> String {
+    let (skill, action) = scope.parts();
+    format!("{skill}/{action}")
+}
+
+/// Returns the known versions of the skills in a scope. A pinned skill has no others.
+fn versions(scope: &Scope, known: &[Skill]) -> BTreeSet<String> {
+    let (key, _) = scope.parts();
     let named = known
         .iter()
         .filter(|it| it.key.as_str() == key || (key == ALL_TOOLS && !is_reserved(it.key.as_str())));
+    let mut versions = BTreeSet::new();
     for skill in named {
         if skill.is_pinned {
-            later.known.insert(skill.key.to_string());
-        } else {
-            let versions = skill.actions.iter().map(|it| &it.listed.version);
-            later
-                .known
-                .extend(versions.map(|it| format!("{}@{it}", skill.key)));
+            versions.insert(skill.key.to_string());
+        } else if let Some(action) = skill.actions.first() {
+            versions.insert(format!("{}@{}", skill.key, action.listed.version));
         }
     }
-    later
+    versions
 }

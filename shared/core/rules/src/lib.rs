@@ -11,6 +11,7 @@
 //! * `policies`: their Cedar policies; [`cedar`]: the text of a policy
 //! * [`report`]: what a bundle decides for each tool, and the rules that cannot work
 //! * [`settings`]: the entries of a bundle; [`ownership`]: which of them a project file or the console manages
+//! * [`outdated`]: the restrictions that a new version of a tool escapes
 //! * [`prepare`]: the active bundle with other rules, or rolled back
 
 pub mod arguments;
@@ -25,6 +26,7 @@ pub mod inputs;
 mod later;
 mod limits;
 mod matching;
+pub mod outdated;
 pub mod ownership;
 pub mod paths;
 pub mod people;

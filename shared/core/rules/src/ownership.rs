@@ -3,7 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use contracts::{
-    bundle::Bundle, canonical::Digest, facts::facts_digest, ids::PrincipalId, rule::Rule,
+    bundle::Bundle,
+    canonical::Digest,
+    facts::facts_digest,
+    ids::PrincipalId,
+    rule::{Budget, Rule},
 };
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use serde_json::{Map, Value, json};
@@ -41,6 +45,7 @@ pub(crate) struct ProjectParts {
 #[serde(default)]
 pub(crate) struct Declared {
     pub rules: Vec<Rule>,
+    pub budgets: BTreeMap<String, Budget>,
     pub teams: BTreeMap<String, Vec<PrincipalId>>,
 }
 

@@ -6,8 +6,9 @@ use contracts::{
     bundle::ALL_TOOLS,
     ids::SkillKey,
     operations::{action::ActionSummary, several::Several},
+    pattern::matches_pattern,
 };
-use policy::{ordered::matches_pattern, survey::Tool};
+use policy::survey::Tool;
 use skills::entry_point::is_reserved;
 
 use crate::{cedar::literal, paths::Paths, problem::alternatives};

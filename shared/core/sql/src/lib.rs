@@ -17,6 +17,9 @@ use sqlparser::{
     parser::Parser,
 };
 
+/// A longer text is classified by its first word.
+const SEARCH_BYTES_MAX: usize = 1024;
+
 const FIRST_WORDS: &str = "select with insert update delete merge replace create alter drop truncate grant revoke call \
                            exec execute begin copy pragma attach";
 
@@ -25,16 +28,7 @@ pub fn is_read(sql: &str) -> bool {
     if !text::is_plain(sql) {
         return false;
     }
-    let dialects: [&dyn Dialect; 4] = [
-        &PostgreSqlDialect {},
-        &MySqlDialect {},
-        &SQLiteDialect {},
-        &MsSqlDialect {},
-    ];
-    let mut parsed = dialects
-        .into_iter()
-        .filter_map(|it| Parser::parse_sql(it, sql).ok())
-        .peekable();
+    let mut parsed = parse(sql).peekable();
     parsed.peek().is_some()
         && parsed.all(|statements| match statements.as_slice() {
             [only] => only.visit(&mut OnlyReads).is_continue() && fields::are_columns(only),
@@ -42,12 +36,28 @@ pub fn is_read(sql: &str) -> bool {
         })
 }
 
-/// Returns whether a text starts like a statement, rather than like a search term.
+/// Returns whether a text is more likely a statement than a search term.
 pub fn is_statement(text: &str) -> bool {
+    if text.len() <= SEARCH_BYTES_MAX {
+        return parse(text).any(|it| !it.is_empty());
+    }
     let text = text.trim_start();
     let first = text.split(|it: char| !it.is_ascii_alphabetic()).next();
     let is_first = |word: &str| first.is_some_and(|it| it.eq_ignore_ascii_case(word));
     ["--", "/*", ";"].iter().any(|it| text.starts_with(it)) || FIRST_WORDS.split(' ').any(is_first)
+}
+
+/// Returns the statements, for each dialect that can parse them. The text must be plain or short, which bounds their depth.
+fn parse(sql: &str) -> impl Iterator<Item = Vec<Statement>> {
+    let dialects: [&dyn Dialect; 4] = [
+        &PostgreSqlDialect {},
+        &MySqlDialect {},
+        &SQLiteDialect {},
+        &MsSqlDialect {},
+    ];
+    dialects
+        .into_iter()
+        .filter_map(|it| Parser::parse_sql(it, sql).ok())
 }
 
 struct OnlyReads;

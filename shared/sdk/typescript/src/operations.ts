@@ -3121,11 +3121,11 @@ export interface Limit {
 export interface LaterSkills {
   /** JSON pointers to the fields that do not count as other targets. */
   except?: string[];
-  /** JSON pointers to the input's own values. */
+  /** JSON pointers to the input's own values. A list on the way needs no `*`. */
   from?: string[];
-  /** The skills that the input's other fields describe: `skill.key` or `skill.key@version`. */
+  /** The skills to leave out, because other inputs or fields describe them: `skill.key` or `skill.key@version`. */
   known?: string[];
-  /** The keys of the skills, or `*` for all that are not built in. */
+  /** Patterns for the actions, such as `skill.key/send_*`, or `*\/*` for all that are not built in. */
   of?: string[];
   /** For the type `path`: the folders that policies deny or require approval for. */
   restricted?: string[];
@@ -3149,7 +3149,7 @@ export interface VisibleInput {
    * list.
    */
   from: Record<string, string[]>;
-  /** How to read this input for the skills and versions that are installed after the bundle was written. */
+  /** How to read this input without a schema, which also works for the skills that are installed later. */
   later?: LaterSkills;
   /**
    * Like `from`, for a call's other targets of the same kind. Policy is also evaluated with each of them in this

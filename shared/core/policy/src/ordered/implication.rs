@@ -1,5 +1,6 @@
 //! When one condition, in Cedar's JSON format, implies or excludes another. In doubt, it does neither.
 
+use contracts::pattern::matches_pattern;
 use serde_json::Value;
 
 /// Splits a condition at each `&&`.
@@ -124,22 +125,4 @@ pub(super) fn decide(test: &Value, skill: &str, action: &str) -> Option<bool> {
         None => Some("*"),
     });
     Some(matches_pattern(&parts.collect::<Option<String>>()?, name))
-}
-
-/// Matches a name against a pattern in which `*` stands for any text.
-pub fn matches_pattern(pattern: &str, name: &str) -> bool {
-    let mut parts = pattern.split('*');
-    let Some(mut rest) = name.strip_prefix(parts.next().unwrap_or_default()) else {
-        return false;
-    };
-    let Some(last) = parts.next_back() else {
-        return rest.is_empty();
-    };
-    for part in parts {
-        match rest.split_once(part) {
-            Some((_, after)) => rest = after,
-            None => return false,
-        }
-    }
-    rest.ends_with(last)
 }

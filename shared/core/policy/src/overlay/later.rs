@@ -1,5 +1,5 @@
-//! Finds the targets in a call to a skill that was installed after the bundle was written. Its schema is unknown, so the
-//! names and values in the call decide. Replay repeats this, so a change to it needs a new rules version.
+//! Finds arguments in a call without the skill's schema, by their names and values. Replay repeats this, so a change to it
+//! needs a new rules version.
 
 use std::collections::BTreeSet;
 
@@ -11,16 +11,44 @@ use skills::meaning::{Meaning, is_sql};
 use super::{email, extract::VALUES_MAX};
 use crate::effect::normalize_account;
 
+/// Adapts pointers to the structure of a call. In another tool, a field with the same name may be a list, or have no fields.
+pub(super) fn locate(pointers: &BTreeSet<String>, inputs: &Value) -> BTreeSet<String> {
+    let mut found = BTreeSet::new();
+    for at in pointers {
+        follow(inputs, "", &field_names(at), &mut found);
+    }
+    found
+}
+
+fn follow(value: &Value, at: &str, names: &[String], found: &mut BTreeSet<String>) {
+    match (value, names) {
+        (Value::Array(items), _) => {
+            for item in items {
+                follow(item, &format!("{at}/*"), names, found);
+            }
+        }
+        (Value::Object(_), [name]) => drop(found.insert(pointer::join(at, name))),
+        (Value::Object(fields), [name, rest @ ..]) => {
+            let field = fields.get(name).unwrap_or(&Value::Null);
+            follow(field, &pointer::join(at, name), rest, found);
+        }
+        _ => {}
+    }
+}
+
+fn field_names(at: &str) -> Vec<String> {
+    pointer::tokens(at).filter(|it| it != "*").collect()
+}
+
 /// Returns the pointers of the strings that are targets of a kind, except those at the `listed` pointers.
 pub(super) fn targets<'a>(
     kind: ValueType,
     inputs: &Value,
     listed: impl Iterator<Item = &'a String>,
 ) -> BTreeSet<String> {
-    let names = |at: &String| pointer::tokens(at).filter(|it| it != "*").collect();
     let mut search = Search {
         kind,
-        listed: listed.map(names).collect(),
+        listed: listed.map(|it| field_names(it)).collect(),
         names: Vec::new(),
         found: BTreeSet::new(),
     };
@@ -80,15 +108,16 @@ impl Search {
             return false;
         }
         match self.kind {
+            // A value that cannot be read denies the call, so only a field with a fitting name may have one.
             ValueType::Email => {
-                meaning == Meaning::Recipient || email::addresses(text).any(|it| it.is_ok())
+                text.contains('@')
+                    && (meaning == Meaning::Recipient
+                        || email::addresses(text).all(|it| it.is_ok()))
             }
             ValueType::Account => meaning == Meaning::Account || is_iban(&normalize_account(text)),
             // A relative path is assumed to name one of the tool's own files.
-            ValueType::Path => {
-                text.starts_with(['/', '~'])
-                    && (meaning == Meaning::Path || !text.contains(char::is_whitespace))
-            }
+            ValueType::Path if meaning == Meaning::Path => text.starts_with(['/', '~']),
+            ValueType::Path => paths::argument::normalize(text, None).is_ok(),
             // Many tools have a `query` that is a search term.
             ValueType::Sql => is_sql(name, "") || (is_sql(name, "SQL") && sql::is_statement(text)),
             ValueType::String

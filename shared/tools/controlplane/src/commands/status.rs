@@ -45,6 +45,8 @@ struct Report {
     lacks_policy: bool,
     /// Whether only the restrictions of an edit are in effect.
     has_incomplete_edit: bool,
+    /// The restrictions that a new version of a tool has escaped.
+    rules: Vec<Finding>,
     tools: BTreeMap<SkillKey, Tools>,
     /// Absent if they are unknown, or the caller may not read them.
     runners: Option<Vec<RunnerStatus>>,
@@ -101,12 +103,12 @@ async fn print_report(global: &GlobalArgs) -> Result<(), Failure> {
         )
         .await,
     )?;
+    let actions = actions.unwrap_or_default();
     for action in actions
-        .into_iter()
-        .flatten()
+        .iter()
         .filter(|it| !is_reserved(it.skill_key.as_str()))
     {
-        let entry = tools.entry(action.skill_key).or_default();
+        let entry = tools.entry(action.skill_key.clone()).or_default();
         entry.count += 1;
         entry.is_unserved |= action.is_served == Some(false);
         entry.has_changed |= action.is_tool_changed == Some(true);
@@ -155,6 +157,9 @@ async fn print_report(global: &GlobalArgs) -> Result<(), Failure> {
         project: saved.map(|it| it.current(&data, bundle)),
         lacks_policy,
         has_incomplete_edit: bundle.is_some_and(|it| it.pending.is_some()),
+        rules: bundle
+            .map(|it| ops::doctor::trial::outdated_rules(it, &actions))
+            .unwrap_or_default(),
         tools,
         runners: runners::list(api).await,
         services: services::findings(api).await.unwrap_or_else(|it| vec![it]),
@@ -232,6 +237,7 @@ impl Report {
         let mut channels = self.channels.clone();
         channels.retain(|it| !self.is_explained_by_edit(it));
         for (topic, findings) in [
+            ("rules", self.rules.as_slice()),
             ("service", self.services.as_slice()),
             ("channel", channels.as_slice()),
             ("notices", self.notifications.as_slice()),

@@ -1,7 +1,14 @@
-//! Warns while trial mode lets calls run without the approval that they require, or an edit is incomplete.
+//! Warns while trial mode lets calls run without the approval that they require, an edit is incomplete, or a tool has escaped
+//! a restriction.
 
 use client::calls;
-use contracts::wording::trial_warning;
+use contracts::{
+    bundle::Bundle,
+    operations::action::ActionSummary,
+    registry::OperationName,
+    wording::{sanitize_text, trial_warning},
+};
+use serde_json::json;
 
 use super::{finding::Finding, setup::Setup};
 
@@ -20,5 +27,15 @@ pub async fn check(setup: &Setup) -> Vec<Finding> {
             "see `controlplane diff`, and finish or revert the edit",
         )
     });
-    trial.into_iter().chain(edit).collect()
+    let actions = calls::all_items(&api, OperationName::ActionList, json!({})).await;
+    let outdated = outdated_rules(&active.bundle, &actions.unwrap_or_default());
+    trial.into_iter().chain(edit).chain(outdated).collect()
+}
+
+pub fn outdated_rules(bundle: &Bundle, installed: &[ActionSummary]) -> Vec<Finding> {
+    let causes = rules::outdated::of_installed(bundle, installed).into_iter();
+    let advice = "adapt it to the tool's current version";
+    causes
+        .map(|it| Finding::problem(sanitize_text(&it), advice))
+        .collect()
 }

@@ -13,7 +13,9 @@ fn with_tool(files: &Files, key: &str) -> Project {
     let text = format!("tools: {{ {key}: {{ url: 'https://tools.example/mcp' }} }}");
     let mut project = Project::load(&files.write("later/controlplane.yaml", text)).unwrap();
     let text = json!({ "type": "string" });
-    let names = ["to", "bcc", "body", "path", "output", "mode", "query"];
+    let names = [
+        "to", "bcc", "body", "path", "output", "mode", "query", "address",
+    ];
     let mut properties: Value = names.iter().map(|it| (*it, text.clone())).collect();
     properties["count"] = json!({ "type": "integer" });
     properties["guests"] = json!({ "type": "array", "items": text });
@@ -32,6 +34,14 @@ fn with_tool(files: &Files, key: &str) -> Project {
     project
 }
 
+fn example(call: &str, with: &Value) -> Example {
+    Example {
+        call: call.to_owned(),
+        with: with.as_object().unwrap().clone(),
+        ..Example::default()
+    }
+}
+
 /// Compiles `text` for the tools of `before`. Then installs another tool, or another version, and calls it.
 #[track_caller]
 fn expect_in(before: &Workspace, text: &str, calls: &[(&str, Value, Decision)]) {
@@ -41,13 +51,8 @@ fn expect_in(before: &Workspace, text: &str, calls: &[(&str, Value, Decision)]) 
         let project = with_tool(&files, call.split('/').next().unwrap());
         let mut plan = Plan::new(&project, &workspace()).unwrap();
         plan.bundle = bundle.clone();
-        let example = Example {
-            call: (*call).to_owned(),
-            with: with.as_object().unwrap().clone(),
-            ..Example::default()
-        };
         let evaluator = Evaluator::new(&project, &plan, Timestamp::from_millis(0)).unwrap();
-        let outcome = evaluator.evaluate(&example).unwrap();
+        let outcome = evaluator.evaluate(&example(call, with)).unwrap();
         assert_eq!(outcome.decision, *expected, "{call} {with}: {outcome:?}");
     }
 }
@@ -140,6 +145,7 @@ fn a_restriction_on_sql_covers_its_statements_but_not_its_search_terms() {
             call("/* */ delete from orders", Decision::Deny),
             call("select * from orders", Decision::Allow),
             call("orders to delete", Decision::Allow),
+            call("create a ticket for me", Decision::Allow),
         ],
     );
 }
@@ -185,5 +191,100 @@ budgets: { all: { tools: '*', limit: 20 EUR per day } }",
             pay(2001, Decision::Deny),
             ("shop/send", json!({ "count": 2001 }), Decision::Allow),
         ],
+    );
+}
+
+#[test]
+fn compiling_the_rules_again_loosens_no_restriction_on_a_target() {
+    let files = Files::new();
+    let mut known = workspace();
+    known.actions[2].input["properties"]["sql"] = json!({ "type": "string" });
+    let rules = json!([
+        { "deny": "*", "when": { "to": { "domain": "rival.example" } } },
+        { "deny": "*", "when": { "path": { "under": "/srv/secret" } } },
+        { "deny": "*", "when": { "sql": "write" } },
+    ]);
+    let mut project = with_tool(&files, "shop");
+    project.file.rules = serde_json::from_value(rules).unwrap();
+    let pinned = Plan::new(&project, &known).unwrap();
+    let manifests = pinned
+        .tools
+        .values()
+        .flat_map(|it| it.manifests.clone())
+        .collect();
+    let installed = offline::Workspace::new(known.bundle.clone(), manifests)
+        .unwrap()
+        .actions();
+    known.actions.extend(
+        installed
+            .into_iter()
+            .filter(|it| it.skill_key.as_str() == "shop"),
+    );
+    let calls = [
+        json!({ "address": "a@rival.example" }),
+        json!({ "output": "/srv/secret/a" }),
+        json!({ "query": "drop table orders" }),
+    ];
+    let calls = calls.map(|it| ("shop/send", it, Decision::Deny));
+    expect_in(
+        &known,
+        &json!({ "rules": project.file.rules }).to_string(),
+        &calls,
+    );
+    let evaluator = Evaluator::new(&project, &pinned, Timestamp::from_millis(0)).unwrap();
+    for (call, with, expected) in calls {
+        assert_eq!(
+            evaluator.evaluate(&example(call, &with)).unwrap().decision,
+            expected,
+            "{with}"
+        );
+    }
+}
+
+#[test]
+fn an_argument_with_another_meaning_does_not_deny_a_call() {
+    let mut before = workspace();
+    before.actions[2].input["properties"]["body"] =
+        json!({ "type": "object", "properties": { "country": { "type": "string" } } });
+    expect_in(
+        &before,
+        "rules:
+  - { deny: '*', when: { body.country: XX } }
+  - { deny: '*/rem*', when: { to: { domain: rival.example } } }
+  - { deny: '*', when: { path: { under: /srv/secret } } }",
+        &[
+            ("shop/send", json!({ "body": "text" }), Decision::Allow),
+            ("shop/send", json!({ "to": "2026-03-02" }), Decision::Allow),
+            ("shop/send", json!({ "output": "/$name/" }), Decision::Allow),
+            (
+                "shop/remove",
+                json!({ "guests": ["José"] }),
+                Decision::Allow,
+            ),
+        ],
+    );
+}
+
+#[test]
+fn a_restriction_is_outdated_once_its_tool_or_argument_is_gone() {
+    let text = "rules:
+  - { allow: files/read, when: { mode: add } }
+  - { deny: [files/read, mail], when: { mode: keep } }
+  - { ask: files/write }
+budgets: { reads: { tools: files/read_*, limit: 5 per day } }";
+    let bundle = Files::new().plan(text, &workspace()).unwrap().bundle;
+    let mut actions = workspace().actions;
+    assert_eq!(rules::outdated::of_installed(&bundle, &actions), [""; 0]);
+    actions.retain(|it| !["write", "read_all"].contains(&it.action.as_str()));
+    for action in &mut actions {
+        action.input = json!({ "type": "object", "properties": {} });
+    }
+    assert_eq!(
+        rules::outdated::of_installed(&bundle, &actions),
+        [
+            "rule 2 no longer applies, because `files/read` has no argument `mode`",
+            "rule 3 no longer applies, because `files` has no tool `write`",
+            "the budget `reads` no longer applies, because `files` has no tool `read_*`",
+        ]
     );
 }

@@ -51,7 +51,7 @@ pub(super) fn check_current(
             continue;
         };
         let visible = policy.bundle.all_visible();
-        for later in visible.filter_map(|it| it.1.later_for(&step.uses)) {
+        for later in visible.filter_map(|it| it.1.later_for(&step.uses, &step.action)) {
             let targets = action
                 .iter()
                 .flat_map(|it| &it.targets)

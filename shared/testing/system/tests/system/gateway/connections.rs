@@ -494,3 +494,80 @@ async fn the_rules_for_every_tool_cover_a_later_connection() {
     assert_eq!(call("b").await, "waiting");
     world.replays_without_differences();
 }
+
+#[tokio::test]
+async fn a_new_version_of_a_connection_cannot_escape_its_rules() {
+    let shop = shop();
+    let world = up().await;
+    let mut request = connection(&shop, &json!({ "type": "string" }));
+    connect(&world, &mut request).await;
+    activate(
+        &world,
+        &json!([{ "deny": "shop/list", "when": { "note": "secret" } }]),
+    )
+    .await;
+    send(
+        &world,
+        "admin",
+        Method::DELETE,
+        "/connections/shop",
+        &json!({}),
+    )
+    .await;
+    let document = request["document"].as_str().unwrap().to_owned();
+    request["document"] = json!(document.replace("note", "remark"));
+    let expected = "`shop/list` has no argument `note`";
+    assert_rejected(&world, "/connection-previews", &request, expected).await;
+
+    // A manifest can be installed without the gateway.
+    let file = world.scratch("shop.json");
+    fs::write(&file, request["document"].as_str().unwrap()).unwrap();
+    let (url, out) = (request["url"].as_str().unwrap(), world.scratch("imported"));
+    let import = [
+        "skill", "import", "openapi", &file, "--key", "shop", "--url", url, "--out", &out,
+    ];
+    world
+        .type_in(&[&import[..], &["--private", "--install"]].concat())
+        .exits(0);
+    poll("status reports the rule", async || {
+        world.ask(&["status"])["rules"]
+            .to_string()
+            .contains(expected)
+    })
+    .await;
+    world
+        .type_in(&["doctor"])
+        .stdout_has("rule 1 no longer applies");
+}
+
+#[tokio::test]
+async fn a_connection_cannot_gain_a_part_that_its_rules_would_miss() {
+    let shop = shop();
+    let world = up().await;
+    connect(&world, &mut connection(&shop, &json!({ "type": "string" }))).await;
+    ask_before_calls(&world).await;
+    send(
+        &world,
+        "admin",
+        Method::DELETE,
+        "/connections/shop",
+        &json!({}),
+    )
+    .await;
+    let values: Vec<_> = (0..200).map(|it| format!("{it:01000}")).collect();
+    let mut request = connection(&shop, &json!({ "type": "string", "enum": values }));
+    let mut document: Value = serde_json::from_str(request["document"].as_str().unwrap()).unwrap();
+    for number in 0..contracts::size::INPUT_BYTES_MAX / 200_000 {
+        let mut path = document["paths"]["/list"].clone();
+        path["get"]["operationId"] = json!(format!("list{number}"));
+        document["paths"][format!("/list{number}")] = path;
+    }
+    request["document"] = json!(document.to_string());
+    assert_rejected(
+        &world,
+        "/connection-previews",
+        &request,
+        "would not all cover",
+    )
+    .await;
+}
