@@ -91,12 +91,10 @@ def steps(page: Path) -> Iterator[Step]:
         yield Step(f"{page.name}:{text[: fence.start()].count(chr(10)) + 1}", commands, hosts)
 
 
-def deployment(from_up: bool) -> tuple[str, list[Step]]:
-    """Returns the commands to run while `up` is running, and the later steps."""
-    secrets, join, install, project, backup, *restore = steps(PAGE)
-    if from_up:
-        return backup.commands, [secrets, join, *restore, project]
-    return "", [secrets, join, install, project]
+def deployment(from_up: bool) -> list[Step]:
+    """Returns the numbered steps, or their variant that keeps the history of `up`."""
+    secrets, join, install, project, copy, *restore = steps(PAGE)
+    return [copy, secrets, join, *restore, project] if from_up else [secrets, join, install, project]
 
 
 def providers() -> str:
@@ -323,9 +321,10 @@ class Production:
             host.write(f"root/{name}", text)
         self.operate("dpkg --install ./*.deb")
         self.operate("cd project; controlplane skill new greetings --language python")
+        self.run_locally()
         self.storage.create_bucket()
 
-    def run_locally(self, last_commands: str) -> None:
+    def run_locally(self) -> None:
         """Runs the project under `up`, as its author did."""
         self.hosts[OPERATOR].write("root/greet.json", json.dumps(notes_project.draft("ann")))
         self.operate(f"""cd project
@@ -333,8 +332,6 @@ class Production:
             until grep -q 'Press Ctrl-C' ../up.log; do kill -0 $! || {{ cat ../up.log; exit 1; }}; sleep 0.2; done
             controlplane intent submit Greet --draft ../greet.json --watch
             controlplane doctor
-            cd ..
-            {last_commands}
             kill $!; wait $!""")
 
     def token(self) -> str:
@@ -345,7 +342,7 @@ class Production:
         """Runs a block and returns the output from its last host."""
         if not step.hosts:
             raise Failed(f"{step.place} specifies no host")
-        commands = step.commands.replace(COPY_BUNDLES, "").replace("hold lift --restore\n", "hold lift --restore --yes\n")
+        commands = step.commands.replace(COPY_BUNDLES, "").replace("--go-on", "--go-on --yes")
         if copy := COPY_PROJECT.search(commands):
             commands = commands.replace(copy[0], "")
             for name in INGRESSES:
@@ -389,6 +386,13 @@ class Production:
         if total != executions or "behind the log" not in report:
             raise Failed(f"expected a backup and {executions} executions, and found {total}:\n{report}")
         return report
+
+    def verify_move(self) -> None:
+        if all(it["text"] != "Greet" for it in self.executions()):
+            raise Failed("the history of `up` is missing")
+        refusal = self.hosts[OPERATOR].say("cd project; timeout 60 controlplane up")
+        if "a restore replaced this installation" not in refusal:
+            raise Failed(f"`up` still runs the log that has moved:\n{refusal}")
 
     def executions(self, options: str = "") -> list[Any]:
         pages = self.operate(f"controlplane --json execution list --all {options}").splitlines()
@@ -550,11 +554,9 @@ def main() -> int:
         began = time.monotonic()
         production = Production([package.resolve() for package in given.packages], root)
         print(f"{time.monotonic() - began:5.1f} s  the hosts are running", flush=True)
-        last_commands, page = deployment(given.from_up)
-        production.run_locally(last_commands)
-        production.follow_all(page)
-        if given.from_up and all(it["text"] != "Greet" for it in production.executions()):
-            raise Failed("the history of `up` is missing")
+        production.follow_all(deployment(given.from_up))
+        if given.from_up:
+            production.verify_move()
         report = production.verify(1)
         if given.day_two:
             report = production.maintain()

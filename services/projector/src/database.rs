@@ -100,7 +100,7 @@ pub enum OpenError {
         #[source]
         source: io::Error,
     },
-    #[error("cannot open `{}`", path.display())]
+    #[error("cannot open `{}`; if it is damaged, delete it to rebuild it from the log", path.display())]
     Open {
         path: PathBuf,
         #[source]

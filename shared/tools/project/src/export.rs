@@ -12,7 +12,7 @@ use bridge::file::{BridgeFile, McpServer, McpTools, Process, Remote, Sessions, S
 use client::{failure::Failure, input::InputText};
 use contracts::{
     bundle::Bundle,
-    facts::ActorType,
+    facts::{ActorType, facts_digest},
     ids::{PrincipalId, SkillKey},
     notice::NoticeRule,
     operations::{schedule::ScheduleSummary, several::Several, skill::SkillStatus},
@@ -53,7 +53,7 @@ pub struct Export {
     pub documents: BTreeMap<PathBuf, Vec<u8>>,
     /// What the file does not describe.
     pub notes: Vec<String>,
-    /// Whether it lacks an API's document, or a tool that only the applied project file describes.
+    /// Whether it lacks an API's document, or an entry that only the applied project file describes.
     pub is_incomplete: bool,
 }
 
@@ -78,40 +78,10 @@ impl Export {
         for connected in connections {
             export.add_connection(connected, root)?;
         }
-        let is_reply_tool = |key: &SkillKey| {
-            record
-                .tools
-                .get(key)
-                .is_some_and(|it| crate::tools::is_reply_entry(it.entry))
-        };
         for name in record.channels.keys() {
-            export.notes.push(format!("the channel `{name}` is omitted: copy its entry from the project file that was applied"));
+            export.note_missing(&format!("the channel `{name}` is omitted"));
         }
-        let installed = workspace
-            .skills
-            .iter()
-            .filter(|it| it.status == SkillStatus::Installed);
-        for key in installed.map(|it| &it.skill_key) {
-            let is_described = |name: &SkillKey| {
-                name == key || domain::skill::part_number(name, key.as_str()).is_some()
-            };
-            let note = if record.skills().any(|it| it == key) {
-                format!(
-                    "`{key}` is omitted, because a control plane stores no commands or addresses: copy its entry from the project file that was applied"
-                )
-            } else {
-                format!(
-                    "`{key}` is omitted: add its entry under `tools`, or pass its bridge file with `--bridge`"
-                )
-            };
-            if !skills::entry_point::is_reserved(key.as_str())
-                && !is_reply_tool(key)
-                && !export.file.tools.keys().any(is_described)
-                && !export.notes.contains(&note)
-            {
-                export.notes.push(note);
-            }
-        }
+        export.note_omitted_tools(workspace, &record);
         export.is_incomplete |= record
             .tools
             .keys()
@@ -136,7 +106,12 @@ impl Export {
             .flatten()
             .filter(|it| it.disabled_at.is_none())
         {
-            export.add_schedule(schedule);
+            export.add_schedule(schedule, &record);
+        }
+        for (name, digest) in &record.notifications {
+            if export.file.notifications.get(name).map(facts_digest) != Some(*digest) {
+                export.note_missing(&format!("the notification `{name}` is incomplete"));
+            }
         }
         Ok(export)
     }
@@ -161,11 +136,12 @@ impl Export {
             ));
             export.add_connection(connected, root)?;
         }
-        let managed = Record::of(&workspace.bundle).principals;
+        let record = Record::of(&workspace.bundle);
+        export.note_omitted_tools(workspace, &record);
         let others = workspace.principals.iter().flatten().filter(|it| {
             it.revoked_at.is_none()
                 && it.source == PrincipalSource::Api
-                && !managed.contains(&it.id)
+                && !record.principals.contains(&it.id)
         });
         export
             .notes
@@ -182,6 +158,51 @@ impl Export {
 
     pub fn text(&self) -> anyhow::Result<String> {
         Ok(yaml_serde::to_string(&self.file)?)
+    }
+
+    /// Applying the file without such an entry would remove it.
+    fn note_missing(&mut self, what: &str) {
+        self.is_incomplete = true;
+        self.notes.push(format!(
+            "{what}: copy its entry from the project file that was applied"
+        ));
+    }
+
+    fn note_omitted_tools(&mut self, workspace: &Workspace, record: &Record) {
+        let is_reply_tool = |key: &SkillKey| {
+            record
+                .tools
+                .get(key)
+                .is_some_and(|it| crate::tools::is_reply_entry(it.entry))
+        };
+        let installed = workspace
+            .skills
+            .iter()
+            .filter(|it| it.status == SkillStatus::Installed);
+        for key in installed.map(|it| &it.skill_key) {
+            let is_described = |name: &SkillKey| {
+                name == key || domain::skill::part_number(name, key.as_str()).is_some()
+            };
+            let note = if record.skills().any(|it| it == key) {
+                format!(
+                    "`{key}` is omitted, because a control plane stores no commands or addresses: copy its entry from the project file that was applied"
+                )
+            } else {
+                format!(
+                    "`{key}` is omitted: add its entry under `tools`, or pass its bridge file with `--bridge`"
+                )
+            };
+            if !skills::entry_point::is_reserved(key.as_str())
+                && !is_reply_tool(key)
+                && !self.file.tools.keys().any(is_described)
+                && !self
+                    .notes
+                    .iter()
+                    .any(|it| it.starts_with(&format!("`{key}` is omitted")))
+            {
+                self.notes.push(note);
+            }
+        }
     }
 
     fn add_policy(&mut self, active: &Bundle, record: &Record) -> Result<(), Failure> {
@@ -299,7 +320,7 @@ impl Export {
         }
     }
 
-    fn add_schedule(&mut self, schedule: &ScheduleSummary) {
+    fn add_schedule(&mut self, schedule: &ScheduleSummary, record: &Record) {
         let document = json!(schedule);
         let text = |at| {
             document
@@ -332,6 +353,8 @@ impl Export {
             && schedule.time_zone == self.file.time_zone.as_deref().unwrap_or("UTC");
         if is_simple {
             self.file.schedules.insert(id.clone(), entry);
+        } else if record.schedules.contains_key(id) {
+            self.note_missing(&format!("the schedule `{id}` is omitted"));
         } else {
             self.notes.push(format!(
                 "the schedule `{id}` is omitted: manage it with `controlplane schedule`"

@@ -81,7 +81,7 @@ pub fn add_reported(
         }
         if !added.is_empty() {
             let text = format!(
-                "+ the directories of the runner on {}: {}",
+                "+ the paths of the runner on {}: {}",
                 runner.host,
                 added.join(", ")
             );

@@ -179,3 +179,27 @@ fn a_rollback_keeps_the_trust_and_what_the_project_manages() {
     let restored = current(&workspace()).restoring(&expected).unwrap();
     assert_eq!((restored.bundle, restored.kept), (expected, Vec::new()));
 }
+
+#[test]
+fn an_export_names_the_applied_entries_that_a_control_plane_does_not_store() {
+    let text = "schedules: { tick: { cron: '0 * * * *', call: files/read } }
+notifications: { desk: { kind: webhook, url: 'https://desk.example/notices', secretFile: desk.secret } }";
+    let mut written = applied(text, &workspace());
+    let schedule = json!({
+        "scheduleId": "tick", "cron": "0 * * * *", "timeZone": "UTC", "owner": "scheduler", "text": "Run",
+        "mode": "autonomous", "start": "auto", "createdAt": "2026-03-02T14:00:00.000Z", "overlap": "skip",
+        "catchUpMs": 0, "next": [],
+    });
+    written.schedules = Some(vec![serde_json::from_value(schedule).unwrap()]);
+    let exported = export(&written);
+    let notes = exported.notes.join("\n");
+    assert!(exported.is_incomplete);
+    assert!(
+        notes.contains("the schedule `tick` is omitted: copy"),
+        "{notes}"
+    );
+    assert!(
+        notes.contains("the notification `desk` is incomplete: copy"),
+        "{notes}"
+    );
+}

@@ -1,13 +1,18 @@
 //! `apply` on a control plane that runs elsewhere.
 
-use std::fs;
+use std::{
+    fs,
+    sync::{Arc, Mutex},
+};
 
+use axum::{Router, extract::Request, routing::any};
 use serde_json::json;
 use testkit::time::poll;
 
 use super::{Shop, call, requested_edit};
 use crate::{
     cli::{assert_contains, edit_json},
+    mock::ThreadServer,
     world::{World, directory, type_in},
 };
 
@@ -216,6 +221,54 @@ async fn apply_names_a_removed_person_who_keeps_access() {
     apply("people: {}")
         .exits(0)
         .stdout_has("`approver` keeps access");
+}
+
+#[tokio::test]
+async fn an_apply_that_loses_a_race_suspends_nothing_that_the_other_one_added() {
+    let world = World::up().await;
+    let [first, second] = ["first", "second"].map(|agent| {
+        let file = world.scratch(&format!("{agent}.yaml"));
+        fs::write(&file, format!("agents: [{agent}]")).unwrap();
+        file
+    });
+    let url = world.context_field("/url");
+    let context = world.path("context.json").display().to_string();
+    let other = Arc::new(Mutex::new(Some(second)));
+    // It lets the other `apply` finish just before this one activates its policy.
+    let forward = move |request: Request| async move {
+        let (parts, body) = request.into_parts();
+        if parts.uri.path().ends_with("policy.activate")
+            && let Some(file) = other.lock().unwrap().take()
+        {
+            type_in(&["apply", "--context", &context, "--project", &file, "--yes"]).exits(0);
+        }
+        let sent = client::api::client()
+            .unwrap()
+            .request(parts.method, format!("{url}{}", parts.uri));
+        let mut headers = parts.headers;
+        headers.remove("host");
+        let body = axum::body::to_bytes(body, usize::MAX).await.unwrap();
+        let response = sent.headers(headers).body(body).send().await.unwrap();
+        (
+            response.status(),
+            response.headers().clone(),
+            response.bytes().await.unwrap(),
+        )
+    };
+    let proxy = ThreadServer::start(Router::new().fallback(any(forward)));
+    let mut proxied = world.context();
+    proxied["url"] = json!(format!("http://{}", proxy.address));
+    let context = world.scratch("proxied.json");
+    fs::write(&context, proxied.to_string()).unwrap();
+    type_in(&["apply", "--context", &context, "--project", &first, "--yes"])
+        .exits(1)
+        .stderr_has("VERSION_CONFLICT");
+    let users = world.ask(&["user", "list"]);
+    let mut users = users["items"].as_array().unwrap().iter();
+    assert_eq!(
+        users.find(|it| it["id"] == "second").unwrap()["roles"],
+        json!(["agent"])
+    );
 }
 
 #[tokio::test]

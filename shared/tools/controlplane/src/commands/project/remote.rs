@@ -15,6 +15,7 @@ use project::{
     apply::{Applier, Host, work::Work},
     loaded::Project,
     plan::Plan,
+    record::Record,
     restrictions,
     workspace::{Location, Workspace},
 };
@@ -165,17 +166,28 @@ pub async fn diff(args: Diff, global: &GlobalArgs) -> Result<(), Failure> {
     ))
 }
 
+/// How far a run has come.
+struct Attempt {
+    /// Absent until the user has answered.
+    consent: Option<bool>,
+    /// The applied version that the file was compared with.
+    compared: Option<Record>,
+}
+
 pub async fn apply(args: Apply, global: &GlobalArgs) -> Result<(), Failure> {
     let file = &args.project.file;
     if super::is_supervised(global, file) {
         let message = "`up` applies this file whenever you save it: see `controlplane status`, or select another control plane with `--context`";
         return Err(Failure::Usage(message.to_owned()));
     }
-    let mut consent = args.yes.then_some(true);
-    let result = Box::pin(apply_all(&args, &mut consent, global)).await;
+    let mut attempt = Attempt {
+        consent: args.yes.then_some(true),
+        compared: None,
+    };
+    let result = Box::pin(apply_all(&args, &mut attempt, global)).await;
     if result.is_err()
-        && consent != Some(false)
-        && let Err(failure) = Box::pin(restrict(file, consent.is_some(), global)).await
+        && attempt.consent != Some(false)
+        && let Err(failure) = Box::pin(restrict(file, attempt, global)).await
     {
         global.screen().with_notes_to_stderr().note(
             "warning",
@@ -189,15 +201,19 @@ pub async fn apply(args: Apply, global: &GlobalArgs) -> Result<(), Failure> {
 }
 
 /// Applies the restrictions of a file that cannot be applied as a whole. The caller reports why it cannot.
-async fn restrict(file: &Path, has_consent: bool, global: &GlobalArgs) -> Result<(), Failure> {
-    let Ok(project) = Project::load(file) else {
+async fn restrict(file: &Path, attempt: Attempt, global: &GlobalArgs) -> Result<(), Failure> {
+    let Ok(mut project) = Project::load(file) else {
         return Ok(());
     };
     let Ok(Session { api, screen, .. }) = global.session("admin") else {
         return Ok(());
     };
     let workspace = Workspace::fetch(&api, Location::Remote, None).await?;
-    if !has_consent {
+    // What another `apply` has added meanwhile is not something that this edit removes.
+    project.base = attempt
+        .compared
+        .filter(|it| *it != Record::of(&workspace.bundle));
+    if attempt.consent.is_none() {
         if restrictions::bundle(&project, &workspace).is_none_or(|it| it.pending.is_none()) {
             return Ok(());
         }
@@ -213,10 +229,9 @@ async fn restrict(file: &Path, has_consent: bool, global: &GlobalArgs) -> Result
     Ok(())
 }
 
-/// Sets `consent` once the user has answered.
 async fn apply_all(
     args: &Apply,
-    consent: &mut Option<bool>,
+    attempt: &mut Attempt,
     global: &GlobalArgs,
 ) -> Result<(), Failure> {
     let file = &args.project.file;
@@ -232,13 +247,14 @@ async fn apply_all(
         plan,
         has_runner,
     } = Comparison::new(file, Location::Remote, &args.directory, global).await?;
+    attempt.compared = Some(Record::of(&workspace.bundle));
     project::examples::verify(&project, &plan, System.now())?;
     let screen = session.screen;
     if !plan.changes.is_empty() && !args.yes {
         let question = format!("apply this to workspace `{}`", session.api.workspace);
         let answer =
             terminal::prompt::confirm(screen, &question, "nothing was changed", "apply the file");
-        *consent = Some(answer.is_ok());
+        attempt.consent = Some(answer.is_ok());
         answer?;
     }
     let host = RemoteHost {

@@ -40,8 +40,22 @@ pub(super) async fn open_source(args: &Args, screen: Screen) -> Result<Source, F
         storage: None,
         ..args.storage.clone()
     };
+    let own = settings.clone();
     let mut settings = files.applied_to(settings);
     let mut opened = Source::storage(&settings).await;
+    // The key and the credentials may be meant only for the storage that the log moves to.
+    let is_moving = args
+        .storage
+        .storage
+        .as_ref()
+        .is_some_and(|it| *it != own.location);
+    if opened.is_err()
+        && is_moving
+        && let Ok(source) = Source::storage(&own).await
+    {
+        settings = own;
+        opened = Ok(source);
+    }
     // As with `up`, the store's key is the default for the storage.
     if matches!(opened, Err(StorageError::WrongKey { .. }))
         && settings.key_file.is_none()
