@@ -293,3 +293,20 @@ async fn an_earlier_time_revokes_later_grants_and_keeps_later_restrictions() {
     assert_eq!(bank.ledger("/inputs/to"), ["paid"]);
     world.replays_without_differences();
 }
+
+#[tokio::test]
+async fn an_unencrypted_data_directory_moves_to_an_encrypted_storage_and_is_fenced() {
+    let original = World::up().await;
+    let id = original.run_hello();
+    crate::storage::erasure::storage::until_backed_up(&original).await;
+    original.stop().await;
+    let place = directory();
+    let path = |name: &str| place.path().join(name).display().to_string();
+    let (storage, key) = (path("storage"), path("storage.key"));
+    fs::write(&key, "1".repeat(64)).unwrap();
+    let options = ["--storage", &storage, "--storage-key", &key];
+    restore(&original.data(), &data_in(place.path()), &options)
+        .exits(0)
+        .stdout_has("the original is fenced");
+    World::up_in(place).await.ask(&["execution", "get", &id]);
+}
