@@ -16,12 +16,14 @@ pub(crate) const SUFFIX: &str = ".pending";
 
 const APPROVERS_DIFFER: &str = "an edit of the project file replaces the approvers of this call: try again once it is confirmed or reverted";
 
-/// Returns whether two budgets can share their total. The IDs of their policies may differ.
+/// Returns whether two budgets can share their total. Their tools and the IDs of their policies may differ.
 pub fn is_same_budget(one: &Limit, other: &Limit) -> bool {
     let unmatched = |it: &Limit| {
         (
             it.matching.is_empty(),
             Limit {
+                of: BTreeSet::new(),
+                patterns: BTreeSet::new(),
                 matching: BTreeSet::new(),
                 ..it.clone()
             },
@@ -54,9 +56,10 @@ impl Engine {
         let pending = Self::load(&edited).map_err(locate)?;
         for (name, mut limit) in edited.limits {
             let matching = std::mem::take(&mut limit.matching);
-            self.limits
-                .entry(name)
-                .or_insert(limit)
+            let shared = self.limits.entry(name).or_insert_with(|| limit.clone());
+            shared.of.extend(limit.of);
+            shared.patterns.extend(limit.patterns);
+            shared
                 .matching
                 .extend(matching.into_iter().map(|it| it + SUFFIX));
         }

@@ -5,7 +5,7 @@
 //! matches a new tool, but checks the targets that a new version adds.
 //!
 //! A call can show a recipient, an account, a path or SQL that its schema does not. If a restriction has only such a condition,
-//! its additional policy therefore also covers the known tools. Compiling the rules again would otherwise loosen them.
+//! its additional policy therefore also covers the known tools that no file lists. Compiling the rules again would otherwise loosen them.
 
 use std::collections::BTreeSet;
 
@@ -92,12 +92,13 @@ impl Compiler<'_> {
             });
             let later = include(input, &clause.scope);
             if is_single && (is_target(test.kind) || test.kind == ValueType::Sql) {
-                // Only their own inputs can resolve a relative path.
-                let local = known.iter().filter(|it| {
-                    test.kind == ValueType::Path
-                        && (it.paths.is_local || it.paths.portable_base.is_some())
-                });
-                later.known.extend(local.map(|it| it.key.to_string()));
+                // The file describes its tools. For a remote one, that leaves out the paths under other names.
+                let is_described = |it: &&Skill| {
+                    let has_base = it.paths.is_local || it.paths.portable_base.is_some();
+                    it.is_pinned && (test.kind != ValueType::Path || has_base)
+                };
+                let described = known.iter().filter(is_described);
+                later.known.extend(described.map(|it| it.key.to_string()));
             } else {
                 later.known.extend(versions(&clause.scope, known));
             }

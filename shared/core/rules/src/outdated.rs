@@ -4,12 +4,13 @@
 use std::collections::BTreeMap;
 
 use contracts::{
-    bundle::Bundle,
+    bundle::{ALL_TOOLS, Bundle},
     operations::action::ActionSummary,
     pattern::matches_pattern,
     rule::{Decision, Rule},
 };
 use serde_json::Value;
+use skills::entry_point::is_reserved;
 
 use crate::{
     arguments::Argument,
@@ -42,16 +43,14 @@ fn find(written: &Declared, tool: (&str, &Actions<'_>)) -> Vec<String> {
         let causes = patterns
             .iter()
             .filter_map(|it| mismatch(it, Some(rule), tool));
-        found.extend(causes.map(|it| format!("rule {number} no longer applies, because {it}")));
+        found.extend(causes.map(|it| format!("rule {number} is outdated, because {it}")));
     }
     for (name, budget) in &written.budgets {
         let causes = budget
             .tools
             .iter()
             .filter_map(|it| mismatch(it, None, tool));
-        found.extend(
-            causes.map(|it| format!("the budget `{name}` no longer applies, because {it}")),
-        );
+        found.extend(causes.map(|it| format!("the budget `{name}` is outdated, because {it}")));
     }
     found
 }
@@ -70,7 +69,8 @@ fn mismatch(
         .filter(|it| matches_pattern(name, it.0))
         .collect();
     if named.is_empty() {
-        return Some(format!("`{key}` has no tool `{name}`"));
+        // A pattern for any server still applies to later ones.
+        return (key != ALL_TOOLS).then(|| format!("`{key}` has no tool `{name}`"));
     }
     let rule = rule?;
     // In a list, it is enough that another server has the argument.
@@ -103,6 +103,11 @@ pub fn of_installed(bundle: &Bundle, installed: &[ActionSummary]) -> Vec<String>
             .extend(actions);
     }
     let written = written(bundle);
+    by_name.retain(|key, _| !is_reserved(key));
+    let all: Vec<_> = by_name.values().flatten().copied().collect();
+    if !all.is_empty() {
+        by_name.insert(ALL_TOOLS, all);
+    }
     let found = by_name
         .iter()
         .flat_map(|(key, actions)| find(&written, (key, actions)));

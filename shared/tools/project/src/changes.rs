@@ -28,6 +28,7 @@ use crate::{
     people::SUSPENDED_GRANT,
     plan::{Plan, declared_record},
     record::Record,
+    variables,
     workspace::{Location, Workspace},
 };
 
@@ -273,7 +274,7 @@ fn compare<K: Ord + std::fmt::Display, V: PartialEq>(
     let changed = new.iter().filter(|(name, it)| old.get(name) != Some(it));
     let changed = changed.map(|(name, _)| {
         let sign = if old.contains_key(name) { '~' } else { '+' };
-        let value = json!(shown.get(name));
+        let value = variables::without_secrets("", json!(shown.get(name)));
         if value.is_null() {
             format!("{sign} {noun} {name}")
         } else {
@@ -304,7 +305,7 @@ fn rule_changes(old: &[Rule], new: &[Rule]) -> Vec<String> {
 }
 
 /// Describes the limits and budgets that will not include the calls so far.
-fn total_changes(old: &Bundle, new: &Bundle) -> Vec<Change> {
+fn total_changes(old: &Bundle, new: &Bundle, installed: &[ActionSummary]) -> Vec<Change> {
     let mut changes = Vec::new();
     let added: Vec<_> = new
         .limits
@@ -317,7 +318,7 @@ fn total_changes(old: &Bundle, new: &Bundle) -> Vec<Change> {
         .filter(|it| !new.limits.contains_key(it.0));
     if old.project.is_some() && !added.is_empty() {
         changes.push(Change {
-            text: "! a new limit or budget starts at zero, and does not count the earlier calls"
+            text: "! a new limit or budget does not count the calls that were made without it"
                 .to_owned(),
             needs_confirmation: removed
                 .any(|(_, earlier)| added.iter().any(|it| !it.1.of.is_disjoint(&earlier.of))),
@@ -328,9 +329,15 @@ fn total_changes(old: &Bundle, new: &Bundle) -> Vec<Change> {
             "! in another time zone, the current totals of limits and budgets can start at zero";
         changes.push(Change::confirmed(text.to_owned()));
     }
+    let is_installed = |entry: &String| {
+        installed
+            .iter()
+            .any(|it| it.uses == *entry || it.skill_key.as_str() == entry)
+    };
     for (name, limit) in &old.limits {
         if new.limits.get(name).is_some_and(|it| {
-            (it.per, &it.by) != (limit.per, &limit.by) || !it.of.is_superset(&limit.of)
+            (it.per, &it.by) != (limit.per, &limit.by)
+                || limit.of.difference(&it.of).any(is_installed)
         }) {
             changes.push(Change::confirmed(format!(
                 "! {name} counts other calls than before"
@@ -449,7 +456,7 @@ pub(crate) fn all(
             "! trial mode starts for {scope}: calls below high risk run without approval"
         )));
     }
-    changes.extend(total_changes(old, &plan.bundle));
+    changes.extend(total_changes(old, &plan.bundle, &workspace.actions));
     // The same rules need no confirmation after an upgrade, although they compile differently.
     if !(plan.earlier.is_outdated() && plan.earlier.has_rules_of(&project.file)) {
         changes.extend(

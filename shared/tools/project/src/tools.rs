@@ -237,6 +237,7 @@ impl Entry<'_> {
             .take()
             .map(|_| join_words(&self.words().unwrap_or_default()));
         let url = tool.url.take().or_else(|| self.pinned?.url.clone());
+        let url = url.map(|it| variables::url_without_secrets(&it));
         let others = (tool != Tool::default()).then(|| serde_json::json!(tool).to_string());
         let parts: Vec<_> = [command, url, others].into_iter().flatten().collect();
         parts.join(" ")

@@ -3,6 +3,11 @@
 use std::path::Path;
 
 use bridge::file::{SecretFile, SecretVariable, Setting};
+use serde_json::Value;
+use url::Url;
+
+const HIDDEN: &str = "[secret]";
+const TOKEN_BYTES_MIN: usize = 20;
 
 /// The words in the name of a variable or header that mark its value as a secret.
 const SECRET_WORDS: [&str; 12] = [
@@ -114,4 +119,45 @@ pub fn setting(name: &str, text: &str, root: &Path) -> Result<Setting, String> {
         return reference.setting(root);
     }
     Ok(Setting::Text(value))
+}
+
+/// Hides the literal secrets in an entry, because the output of CI is often public.
+pub fn without_secrets(name: &str, value: Value) -> Value {
+    match value {
+        Value::String(text) if has_reference(&text) => text.into(),
+        Value::String(text) if text.contains("://") => url_without_secrets(&text).into(),
+        // A value with several words could hide something else behind a secret.
+        Value::String(text) if !text.contains(' ') && is_secret(name, &text) => HIDDEN.into(),
+        Value::Object(fields) => {
+            let hide = |(name, it): (String, Value)| (name.clone(), without_secrets(&name, it));
+            Value::Object(fields.into_iter().map(hide).collect())
+        }
+        Value::String(_) | Value::Null | Value::Bool(_) | Value::Number(_) | Value::Array(_) => {
+            value
+        }
+    }
+}
+
+/// Hides the password, the query, and any segment of the path that is as long as a token. The host always stays visible.
+pub fn url_without_secrets(text: &str) -> String {
+    let Some(url) = Url::parse(text).ok().filter(|_url| !has_reference(text)) else {
+        return text.to_owned();
+    };
+    let is_token = |segment: &str| segment.len() >= TOKEN_BYTES_MIN;
+    let segments = || url.path().split('/');
+    if url.password().is_none() && url.query().is_none() && !segments().any(is_token) {
+        return text.to_owned();
+    }
+    let path: Vec<_> = segments()
+        .map(|it| if is_token(it) { HIDDEN } else { it })
+        .collect();
+    let query = url
+        .query()
+        .map(|_| format!("?{HIDDEN}"))
+        .unwrap_or_default();
+    format!(
+        "{}{}{query}",
+        url.origin().ascii_serialization(),
+        path.join("/")
+    )
 }

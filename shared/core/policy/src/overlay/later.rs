@@ -6,10 +6,16 @@ use std::collections::BTreeSet;
 use contracts::{pointer, visible::ValueType};
 use domain::task::is_iban;
 use serde_json::Value;
-use skills::meaning::{Meaning, is_sql};
+use skills::{
+    meaning::{Meaning, is_sql},
+    words::{has_any, words},
+};
 
 use super::{email, extract::VALUES_MAX};
 use crate::effect::normalize_account;
+
+/// Searching for an address or an account sends nothing to it.
+const SEARCH_NAMES: &str = "query q search filter keyword term";
 
 /// Adapts pointers to the structure of a call. In another tool, a field with the same name may be a list, or have no fields.
 pub(super) fn locate(pointers: &BTreeSet<String>, inputs: &Value) -> BTreeSet<String> {
@@ -107,7 +113,9 @@ impl Search {
         if matches!(meaning, Meaning::Text | Meaning::Secret) {
             return false;
         }
+        let is_search = has_any(words(name).pop().as_slice(), SEARCH_NAMES);
         match self.kind {
+            ValueType::Email | ValueType::Account if is_search => false,
             // A value that cannot be read denies the call, so only a field with a fitting name may have one.
             ValueType::Email => {
                 text.contains('@')

@@ -5,12 +5,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use client::{api::Api, calls, failure::Failure};
 use contracts::{
     hold::HoldScope,
-    ids::SkillKey,
+    ids::{ScheduleId, SkillKey},
     operations::{
         action::ActionSummary,
         approval, execution,
         health::{RunnerStatus, ToolState},
         hold, incident,
+        schedule::ScheduleSummary,
     },
     registry::OperationName,
 };
@@ -47,6 +48,8 @@ struct Report {
     has_incomplete_edit: bool,
     /// The restrictions that a new version of a tool has escaped.
     rules: Vec<Finding>,
+    /// The tools whose publisher is not trusted, and the project's schedules that are disabled.
+    stopped: Vec<Finding>,
     tools: BTreeMap<SkillKey, Tools>,
     /// Absent if they are unknown, or the caller may not read them.
     runners: Option<Vec<RunnerStatus>>,
@@ -160,6 +163,7 @@ async fn print_report(global: &GlobalArgs) -> Result<(), Failure> {
         rules: bundle
             .map(|it| ops::doctor::trial::outdated_rules(it, &actions))
             .unwrap_or_default(),
+        stopped: stopped(api, &record).await?,
         tools,
         runners: runners::list(api).await,
         services: services::findings(api).await.unwrap_or_else(|it| vec![it]),
@@ -186,6 +190,28 @@ async fn print_report(global: &GlobalArgs) -> Result<(), Failure> {
         .screen
         .print_result(&report, || report.render(session.screen));
     Ok(())
+}
+
+async fn stopped(api: &Api, record: &Record) -> Result<Vec<Finding>, Failure> {
+    let mut findings = ops::doctor::publishers::check_skills(api).await;
+    findings.retain(|it| it.state == finding::State::Wrong);
+    if record.schedules.is_empty() {
+        return Ok(findings);
+    }
+    let running = calls::all_items(api, OperationName::ScheduleList, json!({})).await;
+    let running: Option<Vec<ScheduleSummary>> = calls::if_permitted(running)?;
+    let is_stopped = |id: &&ScheduleId| {
+        running
+            .as_ref()
+            .is_some_and(|all| all.iter().all(|it| it.schedule_id != **id))
+    };
+    findings.extend(record.schedules.keys().filter(is_stopped).map(|id| {
+        Finding::warning(
+            format!("the schedule `{id}` is not running"),
+            "see `controlplane diff`",
+        )
+    }));
+    Ok(findings)
 }
 
 async fn query<T: DeserializeOwned>(
@@ -238,6 +264,7 @@ impl Report {
         channels.retain(|it| !self.is_explained_by_edit(it));
         for (topic, findings) in [
             ("rules", self.rules.as_slice()),
+            ("stopped", self.stopped.as_slice()),
             ("service", self.services.as_slice()),
             ("channel", channels.as_slice()),
             ("notices", self.notifications.as_slice()),

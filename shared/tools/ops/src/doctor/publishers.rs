@@ -1,13 +1,16 @@
 //! Checks that the active policy still trusts the publisher, key and provenance of each installed skill, and that a shared
 //! control plane is not set up for development.
 
-use client::calls;
+use client::{api::Api, calls};
 use contracts::{bundle::Trust, operations::skill::UntrustedSkill};
 
 use super::{finding::Finding, setup::Setup};
 
 pub async fn check(setup: &Setup) -> Vec<Finding> {
-    let mut findings = check_skills(setup).await;
+    let mut findings = match setup.api("submitter") {
+        Some(api) => check_skills(&api).await,
+        None => Vec::new(),
+    };
     if setup.directory.is_none()
         && let Some(api) = setup.api("admin")
         && let Ok(policy) = calls::policy(&api, None, None).await
@@ -27,11 +30,8 @@ pub fn evaluate_trust(trust: &Trust) -> Option<Finding> {
     })
 }
 
-async fn check_skills(setup: &Setup) -> Vec<Finding> {
-    let Some(api) = setup.api("submitter") else {
-        return Vec::new();
-    };
-    match calls::untrusted_skills(&api).await {
+pub async fn check_skills(api: &Api) -> Vec<Finding> {
+    match calls::untrusted_skills(api).await {
         Ok(Some(untrusted)) => untrusted.iter().map(evaluate).collect(),
         Ok(None) => vec![Finding::unknown(
             "the control plane did not report whether the installed skills are still trusted",

@@ -62,6 +62,25 @@ impl<'a> Work<'a> {
         Ok(work)
     }
 
+    /// Describes what an operator has stopped, and `apply` does not start again.
+    pub fn stopped(&self) -> Vec<String> {
+        let skills = self
+            .disabled_skills
+            .iter()
+            .map(|it| format!("the tool `{it}` is disabled"));
+        let schedules = self.disabled_schedules.iter();
+        let schedules = schedules.map(|it| format!("the schedule `{it}` is disabled"));
+        let people = &self.plan.people;
+        let revoked = people
+            .managed
+            .keys()
+            .filter(|it| people.roster.revoked.contains(*it));
+        let revoked = revoked.map(|it| format!("`{it}` is revoked"));
+        let all = skills.chain(schedules).chain(revoked);
+        all.map(|it| format!("{it}, although the file lists it"))
+            .collect()
+    }
+
     /// Describes the work that no edit of the file accounts for.
     pub fn unfinished(&self) -> Vec<Change> {
         let Plan {

@@ -120,3 +120,17 @@ fn what_the_file_does_not_manage_is_left_alone() {
     assert_eq!(bundle.policies["own.cedar"], own);
     assert!(bundle.limits.is_empty());
 }
+
+#[test]
+fn a_change_shows_the_host_of_an_address_but_not_its_secrets() {
+    let text = "notifications:
+  desk: { kind: webhook, url: 'https://desk.example/hook?token=hunter22', secretFile: desk.secret }
+  chat: { kind: slack, url: 'https://chat.example/services/T1/hunter22hunter22hunter22' }";
+    let changes = Files::new().plan(text, &workspace()).unwrap().changes;
+    let shown: String = changes.into_iter().map(|it| it.text).collect();
+    assert!(!shown.contains("hunter22"), "{shown}");
+    assert!(
+        shown.contains("https://desk.example/hook?[secret]"),
+        "{shown}"
+    );
+}

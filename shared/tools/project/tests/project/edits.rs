@@ -173,7 +173,7 @@ fn a_total_that_restarts_is_announced() {
             .changes;
         changes
             .iter()
-            .any(|it| it.needs_confirmation && it.text.contains("starts at zero"))
+            .any(|it| it.needs_confirmation && it.text.contains("does not count the calls"))
     };
     assert!(restarts("9 per month") && !restarts("8 per day"));
 }
@@ -268,14 +268,14 @@ fn splitting_a_limit_or_changing_the_time_zone_is_announced() {
         |names| format!("{{ allow: office/pay, when: {{ name: {names} }}, limit: 3 per day }}");
     let before = format!("[{}]", rule("[a, b]"));
     let office = Office::new().applied(&before);
-    for after in [
-        format!("[{}, {}]", rule("a"), rule("b")),
-        format!("{before}\ntimeZone: Pacific/Auckland"),
+    for (after, expected) in [
+        (format!("[{}, {}]", rule("a"), rule("b")), "does not count"),
+        (format!("{before}\ntimeZone: Pacific/Auckland"), "at zero"),
     ] {
         let plan = office.compile(&after).plan;
         assert!(plan.needs_confirmation());
         assert!(
-            plan.changes.iter().any(|it| it.text.contains("at zero")),
+            plan.changes.iter().any(|it| it.text.contains(expected)),
             "{after}"
         );
     }

@@ -232,13 +232,12 @@ fn compiling_the_rules_again_loosens_no_restriction_on_a_target() {
         &calls,
     );
     let evaluator = Evaluator::new(&project, &pinned, Timestamp::from_millis(0)).unwrap();
-    for (call, with, expected) in calls {
-        assert_eq!(
-            evaluator.evaluate(&example(call, &with)).unwrap().decision,
-            expected,
-            "{with}"
-        );
-    }
+    // The schema of a tool in the file decides, but a remote one can still reach an absolute path.
+    let decisions = calls.map(|it| evaluator.evaluate(&example(it.0, &it.1)).unwrap().decision);
+    assert_eq!(
+        decisions,
+        [Decision::Allow, Decision::Deny, Decision::Allow]
+    );
 }
 
 #[test]
@@ -253,6 +252,11 @@ fn an_argument_with_another_meaning_does_not_deny_a_call() {
   - { deny: '*/rem*', when: { to: { domain: rival.example } } }
   - { deny: '*', when: { path: { under: /srv/secret } } }",
         &[
+            (
+                "shop/remove",
+                json!({ "query": "a@rival.example" }),
+                Decision::Allow,
+            ),
             ("shop/send", json!({ "body": "text" }), Decision::Allow),
             ("shop/send", json!({ "to": "2026-03-02" }), Decision::Allow),
             ("shop/send", json!({ "output": "/$name/" }), Decision::Allow),
@@ -271,6 +275,7 @@ fn a_restriction_is_outdated_once_its_tool_or_argument_is_gone() {
   - { allow: files/read, when: { mode: add } }
   - { deny: [files/read, mail], when: { mode: keep } }
   - { ask: files/write }
+  - { deny: '*', when: { count: 3 } }
 budgets: { reads: { tools: files/read_*, limit: 5 per day } }";
     let bundle = Files::new().plan(text, &workspace()).unwrap().bundle;
     let mut actions = workspace().actions;
@@ -282,9 +287,30 @@ budgets: { reads: { tools: files/read_*, limit: 5 per day } }";
     assert_eq!(
         rules::outdated::of_installed(&bundle, &actions),
         [
-            "rule 2 no longer applies, because `files/read` has no argument `mode`",
-            "rule 3 no longer applies, because `files` has no tool `write`",
-            "the budget `reads` no longer applies, because `files` has no tool `read_*`",
+            "rule 4 is outdated, because `*` has no argument `count`",
+            "rule 2 is outdated, because `files/read` has no argument `mode`",
+            "rule 3 is outdated, because `files` has no tool `write`",
+            "the budget `reads` is outdated, because `files` has no tool `read_*`",
         ]
+    );
+}
+
+#[test]
+fn a_lowered_budget_keeps_its_total_while_it_waits_although_a_tool_is_gone() {
+    let files = Files::new();
+    let budget = |max| format!("budgets: {{ all: {{ tools: '*', limit: {max} per day }} }}");
+    let mut after = workspace();
+    after.bundle = files.plan(budget(200), &after).unwrap().bundle;
+    after.actions.retain(|it| it.skill_key.as_str() != "mail");
+    assert!(!files.plan(budget(50), &after).unwrap().needs_confirmation());
+    let project = Project::load(&files.write("controlplane.yaml", budget(50))).unwrap();
+    let pending = project::restrictions::bundle(&project, &after)
+        .unwrap()
+        .pending
+        .unwrap();
+    assert!(
+        pending.limits.keys().eq(after.bundle.limits.keys()),
+        "{:?}",
+        pending.limits
     );
 }

@@ -535,9 +535,7 @@ async fn a_new_version_of_a_connection_cannot_escape_its_rules() {
             .contains(expected)
     })
     .await;
-    world
-        .type_in(&["doctor"])
-        .stdout_has("rule 1 no longer applies");
+    world.type_in(&["doctor"]).stdout_has("rule 1 is outdated");
 }
 
 #[tokio::test]

@@ -272,6 +272,50 @@ async fn an_apply_that_loses_a_race_suspends_nothing_that_the_other_one_added() 
 }
 
 #[tokio::test]
+async fn diff_apply_and_status_report_what_does_not_run() {
+    let shop = Shop::new("schedules: { tick: { cron: '0 0 1 1 *', call: shop/list } }");
+    let world = World::up().await;
+    let file = shop.file();
+    type_in(&["check", "--project", &file]).exits(0);
+    let apply = ["apply", "--project", &file, "--yes"];
+    world.type_in(&apply).exits(0);
+    world.ask(&[
+        "schedule",
+        "disable",
+        "tick",
+        "--as",
+        "admin",
+        "--reason",
+        "an incident",
+    ]);
+    let await_stopped = async |text: &str| {
+        poll(text, async || {
+            world.ask(&["status"])["stopped"].to_string().contains(text)
+        })
+        .await;
+    };
+    await_stopped("the schedule `tick` is not running").await;
+    world
+        .type_in(&["diff", "--project", &file])
+        .stdout_has("the schedule `tick` is disabled");
+
+    let policy = world.scratch("policy");
+    world.ask(&["policy", "default", "--write", &policy]);
+    edit_json(format!("{policy}/bundle.json"), |it| {
+        it["trust"] = json!({ "publishers": [] })
+    });
+    world.ask(&["policy", "activate", &policy]);
+    await_stopped("shop").await;
+    world.type_in(&apply).exits(1).stderr_has("shop");
+
+    shop.write("notifications: { desk: { kind: pigeon } }");
+    world
+        .type_in(&apply)
+        .exits(1)
+        .stderr_has("notification `desk`");
+}
+
+#[tokio::test]
 async fn a_confirmation_does_not_undo_what_was_applied_while_it_waited() {
     let shop = Shop::new("");
     let world = shop.up().await;

@@ -9,6 +9,7 @@ use std::{
 use client::{calls, failure::Failure};
 use contracts::{bundle::DEVELOPMENT, ids::PrincipalId, manifest::SkillManifest, time::Timestamp};
 use host::clock::{Ambient as _, System};
+use local::up::project::prepared::{self, Checked};
 use ops::keys;
 use project::{
     PRIVATE_DIRECTORY,
@@ -93,6 +94,7 @@ impl Comparison {
         if location == Location::Remote {
             local::up::project::pinning::require_current_functions(&project)?;
         }
+        prepared::check_destinations(&project, false, Checked::Fields)?;
         let session = global.session("admin")?;
         let workspace = Workspace::fetch(&session.api, location, None).await?;
         let mut placed = workspace.clone();
@@ -109,7 +111,9 @@ impl Comparison {
         let mut plan = Plan::new(&project, &placed)?;
         let work =
             calls::if_permitted(Work::find(&session.api, &project, &plan, &workspace).await)?;
+        let stopped = work.as_ref().map(Work::stopped);
         let unfinished = work.map(|it| it.unfinished());
+        plan.warnings.extend(stopped.into_iter().flatten());
         if unfinished.is_none() {
             let warning = "you may not read the notification rules, so only the recorded versions are compared";
             plan.warnings.push(warning.to_owned());
@@ -155,7 +159,7 @@ pub async fn diff(args: Diff, global: &GlobalArgs) -> Result<(), Failure> {
         ..
     } = Comparison::new(file, location, &[], global).await?;
     if plan.changes.is_empty() {
-        return Ok(());
+        return require_trusted(&session, &plan).await;
     }
     session.screen.line("");
     let mut input = simulation::input(plan.bundle);
@@ -164,6 +168,20 @@ pub async fn diff(args: Diff, global: &GlobalArgs) -> Result<(), Failure> {
     Err(Failure::Unsuccessful(
         "the workspace differs from the file".to_owned(),
     ))
+}
+
+/// A tool is installed only once, but another policy can withdraw the trust in its publisher at any time.
+async fn require_trusted(session: &Session, plan: &Plan) -> Result<(), Failure> {
+    let untrusted = calls::untrusted_skills(&session.api).await?;
+    let mut denied = untrusted.iter().flatten().filter(|it| it.is_denied);
+    match denied.find(|it| plan.tools.contains_key(&it.skill_key)) {
+        Some(skill) => Err(Failure::Unsuccessful(format!(
+            "{}: {}",
+            skill.describe(),
+            skill.advice
+        ))),
+        None => Ok(()),
+    }
 }
 
 /// How far a run has come.
@@ -283,6 +301,7 @@ async fn apply_all(
     applier.run().await?;
     // The next command must see the result.
     calls::policy(&session.api, None, position.clone()).await?;
+    require_trusted(&session, &plan).await?;
     screen.print_result(&json!({ "applied": true, "position": position }), || {
         let mut lines = vec![format!("{}  {}", screen.success("applied"), file.display())];
         if !has_runner && project.entries().any(|it| it.has_server()) {
