@@ -302,7 +302,7 @@ async fn diff_apply_and_status_report_what_does_not_run() {
     let policy = world.scratch("policy");
     world.ask(&["policy", "default", "--write", &policy]);
     edit_json(format!("{policy}/bundle.json"), |it| {
-        it["trust"] = json!({ "publishers": [] })
+        it["trust"] = json!({ "publishers": [] });
     });
     world.ask(&["policy", "activate", &policy]);
     await_stopped("shop").await;
