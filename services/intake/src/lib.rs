@@ -82,7 +82,7 @@ use edge::{
 };
 use host::process::Host;
 
-use crate::{quota::Quotas, state::Intake};
+use crate::{quota::Quotas, slack::SlackFile, state::Intake};
 
 pub use self::slack::check_file as check_slack_file;
 
@@ -92,8 +92,6 @@ pub const OUTCOME_TIMEOUT: Duration = Duration::from_secs(10);
 /// Starts intake.
 pub async fn start(host: Arc<Host>, config: Config) -> anyhow::Result<Work> {
     let principals = config.principals()?.with_log(Arc::clone(&host)).await;
-    let replica = edge::replica::describe(Service::Intake.as_str(), principals.seal());
-    let reports = edge::replica::report(Arc::clone(&host), move || replica.clone());
     let authenticator =
         Authenticator::new(principals, Limits::default(), Arc::clone(&host.ambient));
     let intake = Intake::new(
@@ -102,7 +100,10 @@ pub async fn start(host: Arc<Host>, config: Config) -> anyhow::Result<Work> {
         OUTCOME_TIMEOUT,
         Quotas::load(config.queued_max, config::quotas_file())?,
     );
-    let slack = slack::routes(&intake, config::slack_file())?;
+    let slack_file = config::slack_file().map(SlackFile::load);
+    let slack_file = slack_file.transpose()?.map(Arc::new);
+    let slack = slack::routes(&intake, slack_file.clone());
+    let reports = report(Arc::clone(&intake), slack_file);
     let others = slack.merge(principal::invitation::routes(&intake));
     let routes = instrument_routes(api::routes(Arc::clone(&intake)).merge(others), &host);
     let options = config.api_options(Service::Intake);
@@ -127,6 +128,21 @@ pub async fn start(host: Arc<Host>, config: Config) -> anyhow::Result<Work> {
             Ok(())
         }),
     })
+}
+
+/// Reports this replica until it stops.
+async fn report(intake: Arc<Intake>, slack_file: Option<Arc<SlackFile>>) {
+    let principals = intake.authenticator.principals();
+    let status = || {
+        intake.quotas.check_file();
+        if let Some(file) = &slack_file {
+            file.settings();
+        }
+        let mut status = edge::replica::describe(Service::Intake.as_str(), principals.seal());
+        status.principals_file = principals.check_files();
+        status
+    };
+    edge::replica::report(Arc::clone(&intake.host), status).await;
 }
 
 /// Returns the HTTP routes for commands.

@@ -101,6 +101,11 @@ impl Quotas {
         }
     }
 
+    /// Reloads the file if it has changed.
+    pub fn check_file(&self) {
+        self.file.check();
+    }
+
     /// Creates the quotas from the file at `path`, if there is one.
     pub fn load(waiting_max: u64, path: Option<PathBuf>) -> anyhow::Result<Self> {
         let mut quotas = Self::new(waiting_max);

@@ -15,7 +15,7 @@ mod vote;
 
 use std::{
     collections::BTreeMap,
-    path::{Path, PathBuf},
+    path::Path,
     pin::pin,
     sync::{Arc, Weak},
     time::Duration,
@@ -36,11 +36,8 @@ use tokio::{
     time::{Instant, sleep, timeout_at},
 };
 
-use self::{
-    click::Click,
-    settings::Settings,
-    source::{SlackFile, Source},
-};
+pub(crate) use self::source::SlackFile;
+use self::{click::Click, settings::Settings, source::Source};
 use crate::state::Intake;
 
 /// Slack includes the whole message, URL-encoded.
@@ -76,20 +73,20 @@ pub fn check_file(path: &Path) -> anyhow::Result<()> {
 }
 
 /// Returns the endpoint, or no route if nothing could verify a click.
-pub(crate) fn routes(intake: &Arc<Intake>, file: Option<PathBuf>) -> anyhow::Result<Router> {
+pub(crate) fn routes(intake: &Arc<Intake>, file: Option<Arc<SlackFile>>) -> Router {
     if file.is_none() && intake.authenticator.principals().seal().is_none() {
-        return Ok(Router::new());
+        return Router::new();
     }
     let endpoint = Endpoint {
         intake: Arc::clone(intake),
-        file: file.map(SlackFile::load).transpose()?.map(Arc::new),
+        file,
         unverified: Semaphore::new(UNVERIFIED_BODIES_MAX),
         pending: Arc::new(Semaphore::new(PENDING_VOTES_MAX)),
         queues: Mutex::default(),
     };
-    Ok(Router::new()
+    Router::new()
         .route(auth::slack::INTERACTIONS_PATH, post(receive))
-        .with_state(Arc::new(endpoint)))
+        .with_state(Arc::new(endpoint))
 }
 
 async fn receive(

@@ -82,7 +82,9 @@ pub fn start_with(
         .as_deref()
         .map(Console::parse)
         .transpose()?;
-    let outbox = Outbox::new(Definitions { file, project }, console);
+    let has_project = project.is_some();
+    let outbox = Arc::new(Outbox::new(Definitions { file, project }, console));
+    let reports = report(Arc::clone(&host), Arc::clone(&outbox), has_project);
     let specs = vec![
         ConsumerSpec::of(Service::Notifier, Purpose::Drive),
         ConsumerSpec::of(Service::Notifier, Purpose::OnDemand),
@@ -90,11 +92,26 @@ pub fn start_with(
         ConsumerSpec::timers(Service::Notifier),
     ];
     let task = tokio::spawn(async move {
-        engine::run(host, specs, Arc::new(outbox)).await?;
+        tokio::try_join!(
+            async { Ok(engine::run(host, specs, outbox).await?) },
+            reports
+        )?;
         Ok(())
     });
     Ok(Work {
         routes: axum::Router::new(),
         task,
     })
+}
+
+/// Reloads the operator's file when it changes, and reports this replica unless its copy of a project does.
+async fn report(host: Arc<Host>, outbox: Arc<Outbox>, has_project: bool) -> anyhow::Result<()> {
+    let status = || {
+        outbox.destinations.file.current();
+        edge::replica::describe(Service::Notifier.as_str(), None)
+    };
+    if !has_project {
+        edge::replica::report(host, status).await;
+    }
+    Ok(())
 }

@@ -69,13 +69,6 @@ impl CheckIns {
         }
     }
 
-    fn status(&self) -> ReplicaStatus {
-        ReplicaStatus {
-            backup: Some(self.backup.borrow().clone()),
-            ..self.own.clone()
-        }
-    }
-
     /// Returns `None` if this process is too new to know that there are none.
     pub fn runners(&self, workspace: &WorkspaceId) -> Option<Vec<RunnerStatus>> {
         let mut runners = self.runners.of(workspace)?;
@@ -131,9 +124,17 @@ pub async fn serve(api: &Arc<Api>) {
     tokio::join!(
         serve_subject(api, &runners, CheckIns::record_runner),
         serve_subject(api, &replicas, CheckIns::record_replica),
-        edge::replica::report(Arc::clone(&api.host), || api.check_ins.status()),
+        edge::replica::report(Arc::clone(&api.host), || own_status(api)),
         report_backup(api),
     );
+}
+
+fn own_status(api: &Api) -> ReplicaStatus {
+    ReplicaStatus {
+        backup: Some(api.check_ins.backup.borrow().clone()),
+        principals_file: api.authenticator.principals().check_files(),
+        ..api.check_ins.own.clone()
+    }
 }
 
 /// Reports a change of the backup's state before the next check-in is due.
@@ -152,7 +153,7 @@ async fn report_backup(api: &Api) {
             return;
         };
         reported = state;
-        let status = api.check_ins.status();
+        let status = edge::replica::with_invalid_files(own_status(api));
         edge::replica::send(host, &WorkspaceId::global(), Some(&status)).await;
     }
 }

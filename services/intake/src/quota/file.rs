@@ -5,6 +5,7 @@ use std::{
     fs,
     num::NonZeroU32,
     path::{Path, PathBuf},
+    sync::Arc,
 };
 
 use auth::watched::Watched;
@@ -82,10 +83,18 @@ impl QuotaFile {
         Ok(Self { path, document })
     }
 
+    pub fn check(&self) {
+        self.current();
+    }
+
+    fn current(&self) -> Arc<Document> {
+        self.document.current(|_| read(&self.path))
+    }
+
     /// Resolves each quota separately. A workspace's entry takes precedence over the defaults, and within each, a
     /// named principal takes precedence over `perPrincipal`.
     pub fn applicable(&self, key: &Key) -> Applicable {
-        let document = self.document.current(|_| read(&self.path));
+        let document = self.current();
         let own = document.workspaces.get(&key.workspace);
         let mut applicable = Applicable::default();
         let mut flood_rate = None;

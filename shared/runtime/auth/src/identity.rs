@@ -172,6 +172,10 @@ impl Providers {
         validated.map(|(_, principal)| principal)
     }
 
+    pub(crate) fn check_file(&self) {
+        self.current();
+    }
+
     fn current(&self) -> Arc<Vec<TrustedProvider>> {
         self.watched.current(|active| {
             let mut pending = self.pending.lock().unwrap_or_else(PoisonError::into_inner);

@@ -42,6 +42,7 @@ use axum::http::HeaderMap;
 use contracts::{
     facts::{Actor, ActorType},
     ids::{PrincipalId, WorkspaceId},
+    operations::health::FileVersion,
     problem::{Code, Problem},
     registry::Grant,
     time::Timestamp,
@@ -130,7 +131,7 @@ impl Principals {
             path: None,
             watched: Watched::fixed(File {
                 credentials: document.with_effective_grants().principals,
-                declarations: None,
+                ..File::default()
             }),
             recorded: None,
             tasks: None,
@@ -339,6 +340,17 @@ impl Principals {
             self.file()
         };
         file.declarations.clone()
+    }
+
+    /// Reloads the principals and the identity providers if their files have changed. Returns the version of the former.
+    pub fn check_files(&self) -> Option<FileVersion> {
+        if let Some(providers) = &self.providers {
+            providers.check_file();
+        }
+        Some(FileVersion {
+            path: self.path.as_ref()?.display().to_string(),
+            fingerprint: self.latest_file().fingerprint.clone(),
+        })
     }
 
     /// Returns the actor for a request that `principal` makes on behalf of the principal `named`.

@@ -1,11 +1,12 @@
 //! Files that are reloaded at runtime when they change.
 
 use std::{
+    collections::BTreeMap,
     error::Error,
     fs,
     os::unix::fs::MetadataExt as _,
     path::PathBuf,
-    sync::{Arc, Mutex, PoisonError},
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
     time::{Duration, SystemTime},
 };
 
@@ -13,6 +14,9 @@ use tokio::time::Instant;
 
 /// The minimum interval between checks for changes. A token removed from a file stays valid for up to this long.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+
+/// The files that this process has failed to reload, with the versions that it tried.
+static REJECTED: Mutex<BTreeMap<Vec<PathBuf>, Stamps>> = Mutex::new(BTreeMap::new());
 
 /// A value loaded from a set of related files.
 pub struct Watched<T> {
@@ -103,6 +107,7 @@ impl<T> Watched<T> {
                         state.value = Arc::new(value);
                         state.stamps = found;
                         state.rejected = None;
+                        rejected().remove(&self.paths);
                     }
                     Err(error) if state.rejected.as_ref() != Some(&found) => {
                         let description = self.description;
@@ -110,6 +115,7 @@ impl<T> Watched<T> {
                         tracing::error!(
                             "cannot reload {description}; keeping the previous version: {error}"
                         );
+                        rejected().insert(self.paths.clone(), found.clone());
                         state.rejected = Some(found);
                     }
                     Err(_) => {}
@@ -118,6 +124,21 @@ impl<T> Watched<T> {
         }
         Arc::clone(&state.value)
     }
+}
+
+/// Returns the files that this process could not reload, and that have not changed since. They would fail its next start.
+pub fn invalid_files() -> Vec<String> {
+    let mut rejected = rejected();
+    rejected.retain(|paths, tried| stamps(paths) == *tried);
+    let describe = |paths: &Vec<PathBuf>| {
+        let names: Vec<_> = paths.iter().map(|it| it.display().to_string()).collect();
+        names.join(" or ")
+    };
+    rejected.keys().map(describe).collect()
+}
+
+fn rejected() -> MutexGuard<'static, BTreeMap<Vec<PathBuf>, Stamps>> {
+    REJECTED.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 fn stamps(paths: &[PathBuf]) -> Stamps {

@@ -1,8 +1,8 @@
 //! Reports a replica to the projectors, so that `doctor` can compare all replicas.
 
-use std::{fs, sync::Arc};
+use std::{fs, sync::Arc, time::Duration};
 
-use auth::seal::Seal;
+use auth::{seal::Seal, watched::invalid_files};
 use contracts::{
     facts::facts_digest,
     ids::WorkspaceId,
@@ -10,7 +10,10 @@ use contracts::{
     runner::{CHECK_IN_INTERVAL, CheckIn, replica_subject},
 };
 use host::process::Host;
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
+
+/// File notifications are unreliable for mounted secrets.
+const FILE_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 pub fn host_name() -> String {
     // The systemd units of the services hide `/proc/sys`.
@@ -29,14 +32,34 @@ pub fn describe(service: &str, session_key: Option<&Seal>) -> ReplicaStatus {
         missing_destinations: None,
         credential_keys: None,
         backup: None,
+        principals_file: None,
+        invalid_files: None,
     }
 }
 
-/// Reports until the service stops.
+/// Adds the files that this process has failed to reload.
+pub fn with_invalid_files(status: ReplicaStatus) -> ReplicaStatus {
+    ReplicaStatus {
+        invalid_files: Some(invalid_files()).filter(|it| !it.is_empty()),
+        ..status
+    }
+}
+
+/// Reports until the service stops. `status` must reload the files that have changed, which is then reported at once.
 pub async fn report(host: Arc<Host>, status: impl Fn() -> ReplicaStatus) {
+    let mut reported = None;
+    let mut due = Instant::now();
     while !host.shutdown.is_cancelled() {
-        send(&host, &WorkspaceId::global(), Some(&status())).await;
-        pause(&host).await;
+        let status = with_invalid_files(status());
+        let files = Some((status.principals_file.clone(), status.invalid_files.clone()));
+        if files != reported || Instant::now() >= due {
+            send(&host, &WorkspaceId::global(), Some(&status)).await;
+            reported = files;
+            due = Instant::now() + CHECK_IN_INTERVAL;
+        }
+        host.shutdown
+            .run_until_cancelled(sleep(FILE_CHECK_INTERVAL))
+            .await;
     }
     send(&host, &WorkspaceId::global(), None).await;
 }

@@ -2281,6 +2281,12 @@ export interface ToolStatus {
     reason?: string;
     state: ToolState;
 }
+/** The version of a file that a replica uses. */
+export interface FileVersion {
+    /** A short fingerprint of the content. Omitted if the file is missing or blank. */
+    fingerprint?: string;
+    path: string;
+}
 /** What one replica of a service reports about itself. */
 export interface ReplicaStatus {
     /** Set only for a projector. */
@@ -2296,10 +2302,17 @@ export interface ReplicaStatus {
     credentialKeys?: string[];
     host: string;
     /**
+     * The configuration files that this replica cannot reload. It uses their previous versions, but would not start
+     * again.
+     */
+    invalidFiles?: string[];
+    /**
      * The applied destinations that this replica cannot use, with the reasons. Set only for a notifier that has a copy of
      * this workspace's project.
      */
     missingDestinations?: Record<string, string>;
+    /** Set only for intake and a projector, if they were given a principals file. */
+    principalsFile?: FileVersion;
     service: string;
     /** A short fingerprint of each session key, starting with the one that encrypts. The notifier has none. */
     sessionKeys: string[];

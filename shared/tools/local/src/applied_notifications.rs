@@ -109,6 +109,7 @@ impl AppliedNotifications {
             missing_destinations: Some(state.reasons()),
             ..replica::describe(self.host.service.as_str(), None)
         };
+        let status = replica::with_invalid_files(status);
         replica::send(&self.host, self.workspace(), Some(&status)).await;
     }
 

@@ -255,7 +255,7 @@ impl Replica {
                 .connections
                 .as_ref()
                 .map_or(Some(Vec::new()), |it| it.key_fingerprints()),
-            ..self.status.clone()?
+            ..edge::replica::with_invalid_files(self.status.clone()?)
         })
     }
 }

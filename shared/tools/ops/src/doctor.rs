@@ -4,6 +4,7 @@
 //!
 //! * [`setup`], [`finding`]: the inputs and results of the checks
 //! * [`addresses`]: whether the API and the services respond; [`services`]: whether each one is connected
+//! * [`replica_files`]: whether their configuration files are valid, and the same
 //! * [`certificates`]: trust and expiry
 //! * [`broker`]: versions, streams, durability; [`disk`]: free space
 //! * [`backup`]: the storage and its lag; [`checkpoints`]: the key that signs evidence
@@ -33,6 +34,7 @@ pub mod notices;
 pub mod permissions;
 pub mod planners;
 pub mod publishers;
+pub mod replica_files;
 pub mod restore;
 pub mod runners;
 pub mod services;

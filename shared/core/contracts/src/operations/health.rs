@@ -82,6 +82,18 @@ message! {
         credential_keys: Vec<String>,
         /// Set only for a projector.
         backup: BackupReport,
+        /// Set only for intake and a projector, if they were given a principals file.
+        principals_file: FileVersion,
+        /// The configuration files that this replica cannot reload. It uses their previous versions, but would not start again.
+        invalid_files: Vec<String>,
+    }
+
+    /// The version of a file that a replica uses.
+    output FileVersion {
+        path: String,
+    }, optional {
+        /// A short fingerprint of the content. Omitted if the file is missing or blank.
+        fingerprint: String,
     }
 
     /// How a projector's continuous backup is doing.

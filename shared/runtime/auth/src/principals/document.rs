@@ -9,7 +9,7 @@ use std::{
 
 use contracts::{
     canonical::{Digest, parsing::file},
-    facts::{Actor, ActorType},
+    facts::{Actor, ActorType, facts_digest},
     ids::{PrincipalId, WorkspaceId},
     principal::{Permissions, StoredToken, effective_grants},
     registry::Role,
@@ -30,12 +30,15 @@ pub(super) struct File {
     pub credentials: Vec<Credential>,
     /// `None` if the file is missing or blank. That is usually an accident, so it revokes nobody.
     pub declarations: Option<Arc<Declarations>>,
+    /// Identifies the entries in any order and format. `None` if the file is missing or blank.
+    pub fingerprint: Option<String>,
 }
 
 impl File {
     pub fn read(path: &Path) -> Result<Self, PrincipalsError> {
         let document = Document::read_unless_blank(path)?;
         let declarations = document.as_ref().map(|it| Arc::new(it.declarations()));
+        let fingerprint = document.as_ref().map(Document::fingerprint);
         let document = document.unwrap_or_default();
         assignable::warn_about_typos(path, document.principals.iter().flat_map(|it| &it.grants));
         let credentials = document.with_effective_grants().principals;
@@ -43,6 +46,7 @@ impl File {
         Ok(Self {
             credentials,
             declarations,
+            fingerprint,
         })
     }
 }
@@ -112,6 +116,11 @@ impl Document {
         (!is_blank)
             .then(|| Self::parse(&file.json, &shown()))
             .transpose()
+    }
+
+    fn fingerprint(&self) -> String {
+        let entries: BTreeSet<_> = self.principals.iter().map(facts_digest).collect();
+        format!("{:.8}", facts_digest(&entries).to_string())
     }
 
     /// Merges the credentials of each principal. The roles must not be expanded yet.

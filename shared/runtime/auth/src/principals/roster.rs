@@ -28,7 +28,7 @@ impl Roster {
     pub fn new(credentials: Vec<Credential>, directory: Arc<Directory>) -> Self {
         let file = Arc::new(File {
             credentials,
-            declarations: None,
+            ..File::default()
         });
         Self { file, directory }
     }

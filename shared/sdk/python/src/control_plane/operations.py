@@ -2485,6 +2485,14 @@ class ToolStatus(TypedDict):
     state: ToolState
 
 
+class FileVersion(TypedDict):
+    """The version of a file that a replica uses."""
+
+    # A short fingerprint of the content. Omitted if the file is missing or blank.
+    fingerprint: NotRequired[str]
+    path: str
+
+
 class ReplicaStatus(TypedDict):
     """What one replica of a service reports about itself."""
 
@@ -2498,9 +2506,14 @@ class ReplicaStatus(TypedDict):
     # workspace, and empty if it was given none.
     credentialKeys: NotRequired[list[str]]
     host: str
+    # The configuration files that this replica cannot reload. It uses their previous versions, but would not start
+    # again.
+    invalidFiles: NotRequired[list[str]]
     # The applied destinations that this replica cannot use, with the reasons. Set only for a notifier that has a copy
     # of this workspace's project.
     missingDestinations: NotRequired[dict[str, str]]
+    # Set only for intake and a projector, if they were given a principals file.
+    principalsFile: NotRequired[FileVersion]
     service: str
     # A short fingerprint of each session key, starting with the one that encrypts. The notifier has none.
     sessionKeys: list[str]

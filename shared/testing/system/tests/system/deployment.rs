@@ -8,5 +8,6 @@ pub mod installing;
 pub mod invariants;
 pub mod observability;
 pub mod operator_mode;
+pub mod replica_files;
 pub mod self_recovery;
 pub mod supervision;

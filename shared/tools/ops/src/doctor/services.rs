@@ -16,7 +16,7 @@ use serde::de::IgnoredAny;
 use serde_json::json;
 use tokio::time::timeout;
 
-use super::finding::Finding;
+use super::{finding::Finding, replica_files};
 
 /// Longer than the API waits for the log.
 const TIMEOUT: Duration = Duration::from_secs(20);
@@ -45,6 +45,7 @@ pub async fn findings(api: &Api) -> Result<Vec<Finding>, Finding> {
                 .iter()
                 .filter_map(evaluate)
                 .chain(keys)
+                .chain(replica_files::findings(replicas))
                 .chain(credential_keys)
                 .chain(gateway)
                 .collect());
