@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest';
-import type { ChangedVerdict } from '../src/api/types';
+import type { Bundle, ChangedVerdict } from '../src/api/types';
 import { projectLines, suggestName } from '../src/model/connection';
 import { changesManaged } from '../src/model/managed';
 import { fieldsOf, type RuleFields, ruleOf } from '../src/model/rule-form';
-import { type Rule, ruleChanges, ruleSentence, without } from '../src/model/rules';
+import { entriesNaming, type Rule, ruleChanges, ruleSentence, without } from '../src/model/rules';
 import { changedCalls, impactOf } from '../src/model/simulation';
 
 const RULES: [Rule, string][] = [
@@ -108,4 +108,11 @@ test('the lines for a project file refer to a variable', () => {
   expect(projectLines({ name: suggestName(url), url, isApi: false, headerName: 'Authorization' })).toBe(
     `tools:\n  my-shop:\n    url: "${url}"\n    headers: { "Authorization": "Bearer \${MY_SHOP_TOKEN}" }`,
   );
+});
+
+test('the rules and budgets that name a server are found', () => {
+  const rules = [{ deny: ['mail', 'shop/drop'] }, { ask: 'shopping' }, { allow: 'shop__list' }, { ask: '*' }];
+  const budgets = { orders: { tools: 'shop/order*' }, messages: { tools: ['mail'] } };
+  const bundle = { project: { declared: { rules, budgets } } } as unknown as Bundle;
+  expect(entriesNaming(bundle, 'shop')).toEqual(['rule 1', 'rule 3', 'the budget orders']);
 });

@@ -39,6 +39,13 @@ pub struct Limit {
     pub patterns: BTreeSet<String>,
 }
 
+impl Limit {
+    /// Returns whether both list one of the same actions or patterns.
+    pub fn overlaps(&self, other: &Self) -> bool {
+        !self.of.is_disjoint(&other.of) || !self.patterns.is_disjoint(&other.patterns)
+    }
+}
+
 /// The period after which a budget resets, in the bundle's time zone.
 #[derive(
     Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema,

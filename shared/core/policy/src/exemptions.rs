@@ -53,6 +53,18 @@ impl Exemptions {
 
     /// Returns the finding that rejects these exemptions, unless `confirmed` has all of them.
     pub fn require(&self, confirmed: &Self) -> Option<BundleFinding> {
+        Some(BundleFinding {
+            path: String::new(),
+            code: SECOND_PERSON_REQUIRED.to_owned(),
+            message: format!(
+                "{}: the request has been recorded, and a second administrator must apply the same change within \
+                 seven days",
+                self.describe_added(confirmed)?
+            ),
+        })
+    }
+
+    fn describe_added(&self, confirmed: &Self) -> Option<String> {
         let lowerings = self.lowerings.iter();
         let lowerings = lowerings
             .filter(|(digest, _)| !confirmed.lowerings.contains_key(*digest))
@@ -67,16 +79,20 @@ impl Exemptions {
             .flat_map(|it| it.newly_lowered(confirmed.engine.as_deref()));
         let rules = actions.map(|it| format!("a rule lowers the risk of more calls to `{it}`"));
         let added: Vec<_> = lowerings.chain(rules).chain(trials).collect();
-        (!added.is_empty()).then(|| BundleFinding {
-            path: String::new(),
-            code: SECOND_PERSON_REQUIRED.to_owned(),
-            message: format!(
-                "{}: the request has been recorded, and a second administrator must apply the same change within \
-                 seven days",
-                added.join(", and ")
-            ),
-        })
+        (!added.is_empty()).then(|| added.join(", and "))
     }
+}
+
+/// Explains why replacing the bundle of a production workspace needs two administrators, if it does.
+pub fn forecast(active: &Bundle, new: &Bundle) -> Option<String> {
+    if active.trust.is_development() {
+        return None;
+    }
+    let of = |it| Some(Exemptions::of(it, &Arc::new(Engine::load(it).ok()?)));
+    let added = of(new)?.describe_added(&of(active)?)?;
+    Some(format!(
+        "two administrators must apply this, because {added}"
+    ))
 }
 
 impl Engine {

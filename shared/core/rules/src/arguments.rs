@@ -1,10 +1,10 @@
 //! The arguments of a tool, as its schema describes them.
 
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, sync::LazyLock};
 
 use compiler::schema::types;
-use contracts::{pointer, visible::ValueType};
-use serde_json::Value;
+use contracts::{limit::InputType, pointer, rule::Condition, visible::ValueType};
+use serde_json::{Value, json};
 use skills::meaning;
 
 /// The depth to which `$ref` and alternatives are followed in a schema, which may be recursive.
@@ -14,6 +14,12 @@ const SCHEMA_DEPTH_MAX: usize = 6;
 pub(crate) fn identifier(name: &str) -> String {
     let replace = |c: char| if c.is_ascii_alphanumeric() { c } else { '_' };
     name.chars().take(40).map(replace).collect()
+}
+
+/// Returns the pointer for a name such as `message.to`.
+pub(crate) fn nested_pointer(name: &str) -> String {
+    name.split('.')
+        .fold(String::new(), |at, it| pointer::join(&at, it))
 }
 
 /// An argument of one action.
@@ -58,6 +64,19 @@ impl<'a> Argument<'a> {
             pointer: at,
             schemas,
         })
+    }
+
+    /// Returns the argument that a condition suggests, if no known tool has it.
+    pub(crate) fn assumed(name: &str, condition: &Condition) -> Self {
+        static TEXT: LazyLock<Value> = LazyLock::new(|| json!({ "type": "string" }));
+        let is_text = match condition {
+            Condition::Values(values) => values.iter().all(|it| it.kind() == InputType::String),
+            Condition::Tests(tests) => tests.min.is_none() && tests.max.is_none(),
+        };
+        Self {
+            pointer: nested_pointer(name),
+            schemas: Vec::from_iter(is_text.then(|| &*TEXT)),
+        }
     }
 
     pub(crate) fn types(&self) -> BTreeSet<&str> {

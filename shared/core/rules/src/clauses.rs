@@ -13,8 +13,10 @@ use contracts::{
 use policy::ordered::labels::{ConditionKind, ConditionLabel};
 
 use crate::{
+    arguments::Argument,
     compile::{Compiler, Location, rule_problem},
     coverage::Reach,
+    later::{condition_by_kind, is_misspelled},
     problem::Problem,
     quantity::{AmountTest, MOVES_MONEY, Quota},
     scope::{Action, Scope, Skill},
@@ -137,6 +139,7 @@ impl Compiler<'_> {
         shared.extend(self.caller_tests(index, rule)?);
         self.warn_of_missing_currencies(index, rule, &scopes);
         let approvers = self.approvers(index, rule)?;
+        let awaits_tools = self.note_unmatched(index, rule, &named)?;
         let reach = Reach::of(rule, &scopes, self.context.skills);
         let start = |scope: &Scope, number| Clause {
             id: policy_id(index, number),
@@ -164,7 +167,7 @@ impl Compiler<'_> {
                 clauses.push(clause);
             }
         }
-        if clauses.is_empty() {
+        if clauses.is_empty() && (shadowing.is_some() || !awaits_tools) {
             let number = shadowing.ok_or_else(|| self.missing_arguments(index, rule, &scopes))?;
             let message = format!(
                 "it has no effect, because rule {number} matches first: move it up, or remove it"
@@ -184,6 +187,40 @@ impl Compiler<'_> {
         Ok(clauses)
     }
 
+    /// Warns of the patterns and the argument that no known tool has. Returns whether the rule may match no known tool.
+    fn note_unmatched(
+        &mut self,
+        index: usize,
+        rule: &Rule,
+        named: &[Scope],
+    ) -> Result<bool, Problem> {
+        let known = self.context.skills;
+        let unmatched = self.unmatched_patterns(named);
+        let mut warnings: Vec<_> = unmatched
+            .iter()
+            .map(|it| rule_problem(index, "", it))
+            .collect();
+        let actions = named.iter().flat_map(|it| it.actions(known));
+        let schemas: Vec<_> = actions.map(|it| &it.1.listed.input).collect();
+        let missing = condition_by_kind(rule)
+            .filter(|(name, _)| schemas.iter().all(|it| Argument::find(it, name).is_none()));
+        if let Some((name, _)) = missing {
+            if schemas.iter().any(|it| is_misspelled(name, it)) {
+                return Err(self.missing_arguments(index, rule, named));
+            }
+            let message = format!(
+                "no tool has the argument `{name}` yet, so it applies to the arguments of the same kind, and to later tools"
+            );
+            warnings.push(rule_problem(index, &pointer::join("when", name), message));
+        }
+        self.compiled.warnings.extend(warnings);
+        let awaits_tools = missing.is_some() || named.iter().all(|it| it.awaits_tools(known));
+        if awaits_tools {
+            self.compiled.awaiting_tools.insert(index);
+        }
+        Ok(awaits_tools)
+    }
+
     fn amount_test(&self, rule: &Rule, scopes: &[Scope]) -> Result<Option<Test>, String> {
         let Some(written) = rule.amount.as_ref().map(ToString::to_string) else {
             return Ok(None);
@@ -198,7 +235,8 @@ impl Compiler<'_> {
 
     pub(crate) fn require_money(&self, scopes: &[Scope]) -> Result<(), String> {
         let mut actions = scopes.iter().flat_map(|it| it.actions(self.context.skills));
-        if actions.any(|it| it.1.tool.moves_money()) {
+        let awaits_tools = scopes.iter().all(|it| it.awaits_tools(self.context.skills));
+        if awaits_tools || actions.any(|it| it.1.tool.moves_money()) {
             return Ok(());
         }
         Err("none of its tools is known to move money: set `effect: money` and `amount` in their `overrides`".to_owned())

@@ -56,6 +56,8 @@ pub struct Compiled {
     pub warnings: Vec<Problem>,
     /// The rules that an earlier one shadows, by index.
     pub ineffective: BTreeMap<usize, Problem>,
+    /// The rules that may match only later tools, by index.
+    pub awaiting_tools: BTreeSet<usize>,
 }
 
 pub struct Compiler<'a> {

@@ -19,8 +19,10 @@ use crate::{
     compile::{Compiler, rule_problem},
     conditions::{ArgumentTest, Site},
     inputs::{Reading, extend},
+    later::condition_by_kind,
     matching::is_selected,
     scope::{Action, Scope, Skill},
+    targets::stated_target,
 };
 
 /// What the scopes of one rule have in common.
@@ -33,7 +35,8 @@ pub(crate) struct Reach<'a> {
 struct Restriction<'a> {
     name: &'a str,
     condition: &'a Condition,
-    action: &'a Action,
+    /// Absent if no known action has it.
+    action: Option<&'a Action>,
     argument: Argument<'a>,
 }
 
@@ -55,15 +58,24 @@ impl<'a> Reach<'a> {
                 Some(Restriction {
                     name,
                     condition,
-                    action,
+                    action: Some(action),
                     argument: Argument::find(&action.listed.input, name)?,
                 })
             }),
             _ => None,
         };
+        let assumed = || {
+            let (name, condition) = condition_by_kind(rule)?;
+            Some(Restriction {
+                name,
+                condition,
+                action: None,
+                argument: Argument::assumed(name, condition),
+            })
+        };
         Self {
             skills,
-            restriction,
+            restriction: restriction.or_else(assumed),
         }
     }
 }
@@ -137,7 +149,10 @@ impl Compiler<'_> {
             | ValueType::Command => return false,
         };
         let pointer = &restriction.argument.pointer;
-        let kind = restriction.action.target_kind(pointer, test.kind);
+        let kind = restriction.action.map_or_else(
+            || stated_target(test.kind),
+            |it| it.target_kind(pointer, test.kind),
+        );
         let mut covered: Vec<_> = actions.iter().map(|it| it.1).collect();
         covered.retain(|it| is_selected(clause.rule, it));
         let targets: Vec<_> = covered

@@ -11,14 +11,17 @@ use std::collections::BTreeSet;
 
 use contracts::{
     bundle::ALL_TOOLS,
+    ids::SkillKey,
     pointer,
-    rule::{Decision, Rule},
+    rule::{Condition, Decision, Rule},
     visible::{LaterSkills, ValueType, VisibleInput},
+    wording::edit_distance,
 };
-use skills::entry_point::is_reserved;
+use serde_json::Value;
+use skills::{entry_point::is_reserved, meaning::Meaning};
 
 use crate::{
-    arguments::Argument,
+    arguments::{Argument, field_names, nested_pointer},
     clauses::{Clause, Test},
     compile::{Compiler, rule_problem},
     conditions::{ArgumentTest, Site},
@@ -27,7 +30,7 @@ use crate::{
     paths::Paths,
     problem::Problem,
     quantity::Quota,
-    scope::{Scope, Skill},
+    scope::{Scope, Skill, split},
 };
 
 impl Compiler<'_> {
@@ -54,15 +57,26 @@ impl Compiler<'_> {
                 let arguments = when
                     .iter()
                     .map(|it| Argument::find(&action.listed.input, it.0));
-                Some((*skill, arguments.collect::<Option<Vec<_>>>()?))
+                arguments.collect::<Option<Vec<_>>>()
             })
         });
-        let Some((example, arguments)) = example else {
-            return Ok(false);
+        let arguments = match example {
+            Some(arguments) => arguments,
+            None if clause.scope.awaits_tools(known)
+                || condition_by_kind(clause.rule).is_some() =>
+            {
+                when.iter()
+                    .map(|it| Argument::assumed(it.0, it.1))
+                    .collect()
+            }
+            None => return Ok(false),
+        };
+        let Ok(key) = "later".parse::<SkillKey>() else {
+            unreachable!("the key is valid")
         };
         let remote = Skill {
-            key: example.key.clone(),
-            name: example.name.clone(),
+            name: key.clone(),
+            key,
             paths: Paths::default(),
             is_pinned: false,
             actions: Vec::new(),
@@ -112,6 +126,20 @@ impl Compiler<'_> {
         Ok(true)
     }
 
+    /// Describes the scopes that apply only to later tools. A misspelled pattern looks the same.
+    pub(crate) fn unmatched_patterns(&self, scopes: &[Scope]) -> Vec<String> {
+        let unmatched = scopes
+            .iter()
+            .filter(|it| **it != Scope::all() && it.awaits_tools(self.context.skills));
+        let describe = |scope| {
+            format!(
+                "no tool matches `{}` yet: check its spelling, unless it is meant for later tools",
+                pattern(scope)
+            )
+        };
+        unmatched.map(describe).collect()
+    }
+
     /// Returns the patterns with which a total also counts the later tools in its scopes.
     pub(crate) fn later_patterns(&self, scopes: &[Scope], quota: &Quota) -> BTreeSet<String> {
         let is_listed = |scope: &Scope| match scope {
@@ -135,17 +163,37 @@ pub(crate) fn check_other_targets(input: &mut VisibleInput, clause: &Clause<'_>,
     }
 }
 
+/// Returns the only condition of a restriction for every server, if it is about a folder or the domain of a recipient.
+/// Those are found under any name, so no tool needs to have the argument.
+pub(crate) fn condition_by_kind(rule: &Rule) -> Option<(&str, &Condition)> {
+    let (decision, patterns) = rule.decision()?;
+    let conditions: Vec<_> = rule.when.iter().filter(|it| !it.1.is_free()).collect();
+    let [(name, condition @ Condition::Tests(tests))] = conditions[..] else {
+        return None;
+    };
+    let is_open = |pattern: &String| {
+        let (server, action) = split(pattern);
+        server == ALL_TOOLS && action.contains('*')
+    };
+    let is_recipient = Meaning::of_field("", name) == Meaning::Recipient;
+    let is_found = tests.under.is_some() || (tests.domain.is_some() && is_recipient);
+    (decision != Decision::Allow && is_found && patterns.iter().all(is_open))
+        .then_some((name, condition))
+}
+
+/// Returns whether an argument that a schema lacks is probably meant to be one that it has.
+pub(crate) fn is_misspelled(name: &str, schema: &Value) -> bool {
+    let mut names = field_names(schema).into_iter();
+    names.any(|it| edit_distance(it, name) <= (name.len() / 2).min(2))
+}
+
 fn is_target(kind: ValueType) -> bool {
     [ValueType::Email, ValueType::Account, ValueType::Path].contains(&kind)
 }
 
 /// Returns the pointers of the arguments that have their own condition.
 fn named_arguments(rule: &Rule) -> BTreeSet<String> {
-    let nested = |name: &String| {
-        name.split('.')
-            .fold(String::new(), |at, it| pointer::join(&at, it))
-    };
-    rule.when.keys().map(nested).collect()
+    rule.when.keys().map(|it| nested_pointer(it)).collect()
 }
 
 /// Returns whether a tool can enter the scope, or change its arguments, without the rules being compiled again.

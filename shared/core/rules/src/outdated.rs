@@ -1,11 +1,11 @@
-//! Finds the restrictions that no longer work, because a new version of their tool lacks an action or an argument that they
-//! name. Compiling the rules reports the same, but only a project file does that before it installs a tool.
+//! Finds the rules and budgets that name a tool, an action or an argument that is gone. Compiling the rules reports the same,
+//! but only a project file does that before it installs or removes a tool.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use contracts::{
     bundle::{ALL_TOOLS, Bundle},
-    operations::action::ActionSummary,
+    operations::{action::ActionSummary, several::Several},
     pattern::matches_pattern,
     rule::{Decision, Rule},
 };
@@ -14,6 +14,7 @@ use skills::entry_point::is_reserved;
 
 use crate::{
     arguments::Argument,
+    later::{condition_by_kind, is_misspelled},
     ownership::{ConsoleRules, Declared, ProjectParts},
     scope::{add_installed, split},
 };
@@ -21,9 +22,56 @@ use crate::{
 /// The name and the input schema of each action of a tool.
 pub type Actions<'a> = [(&'a str, &'a Value)];
 
+/// A rule or budget that would no longer compile.
+#[derive(Debug, PartialEq, Eq)]
+pub struct Outdated {
+    pub text: String,
+    /// Whether calls can escape it. Otherwise, it only keeps the rules from being edited.
+    pub is_escaped: bool,
+}
+
+/// A rule or a budget.
+struct Entry<'a> {
+    label: String,
+    patterns: &'a Several<String>,
+    rule: Option<&'a Rule>,
+}
+
 /// Describes each rule or budget of a bundle that restricts the tool `key`, but cannot match these actions.
 pub fn restrictions(bundle: &Bundle, key: &str, actions: &Actions<'_>) -> Vec<String> {
-    find(&written(bundle), (key, actions))
+    let written = written(bundle);
+    let found = entries(&written).flat_map(|it| it.outdated(key, actions));
+    found.filter(|it| it.is_escaped).map(|it| it.text).collect()
+}
+
+/// Compares the rules and budgets of a bundle with all installed tools.
+pub fn of_installed(bundle: &Bundle, installed: &[ActionSummary]) -> Vec<Outdated> {
+    let mut skills = BTreeMap::new();
+    add_installed(&mut skills, installed);
+    let mut by_name = BTreeMap::<_, Vec<_>>::new();
+    for skill in skills.values().filter(|it| !is_reserved(it.key.as_str())) {
+        let actions = skill
+            .actions
+            .iter()
+            .map(|it| (it.listed.action.as_str(), &it.listed.input));
+        for name in BTreeSet::from([skill.name.as_str(), skill.key.as_str(), ALL_TOOLS]) {
+            by_name.entry(name).or_default().extend(actions.clone());
+        }
+    }
+    // The file has the actions of its own tools, even if they are disabled.
+    let pinned = ProjectParts::of(bundle).tools;
+    let written = written(bundle);
+    let mut found = Vec::new();
+    for entry in entries(&written) {
+        let servers: BTreeSet<_> = entry.patterns.iter().map(|it| split(it).0).collect();
+        for server in servers.into_iter().filter(|it| !is_reserved(it)) {
+            match by_name.get(server) {
+                None if pinned.contains_key(server) => {}
+                actions => found.extend(entry.outdated(server, actions.map_or(&[], Vec::as_slice))),
+            }
+        }
+    }
+    found
 }
 
 /// A bundle has either the rules of a project or those of the console.
@@ -33,83 +81,72 @@ fn written(bundle: &Bundle) -> Declared {
     declared
 }
 
-fn find(written: &Declared, tool: (&str, &Actions<'_>)) -> Vec<String> {
-    let mut found = Vec::new();
-    for (rule, number) in written.rules.iter().zip(1..) {
-        let is_restriction = |it: &(Decision, _)| it.0 != Decision::Allow || rule.limit.is_some();
-        let Some((_, patterns)) = rule.decision().filter(is_restriction) else {
-            continue;
+fn entries(written: &Declared) -> impl Iterator<Item = Entry<'_>> {
+    let rules = written.rules.iter().zip(1..).filter_map(|(rule, number)| {
+        Some(Entry {
+            label: format!("rule {number}"),
+            patterns: rule.decision()?.1,
+            rule: Some(rule),
+        })
+    });
+    let budgets = written.budgets.iter().map(|(name, budget)| Entry {
+        label: format!("the budget `{name}`"),
+        patterns: &budget.tools,
+        rule: None,
+    });
+    rules.chain(budgets)
+}
+
+impl Entry<'_> {
+    /// Checks the patterns for one server, or those for `*`.
+    fn outdated(&self, server: &str, actions: &Actions<'_>) -> Vec<Outdated> {
+        let is_restriction = self.rule.is_none_or(|rule| {
+            rule.limit.is_some() || rule.decision().is_some_and(|it| it.0 != Decision::Allow)
+        });
+        let patterns = self.patterns.iter().filter(|it| split(it).0 == server);
+        let mut causes: Vec<_> = patterns
+            .filter_map(|it| self.mismatch(it, actions))
+            .collect();
+        causes.dedup();
+        let describe = |(cause, can_be_renamed)| Outdated {
+            text: format!("{} is outdated, because {cause}", self.label),
+            is_escaped: is_restriction && can_be_renamed,
         };
-        let causes = patterns
-            .iter()
-            .filter_map(|it| mismatch(it, Some(rule), tool));
-        found.extend(causes.map(|it| format!("rule {number} is outdated, because {it}")));
+        causes.into_iter().map(describe).collect()
     }
-    for (name, budget) in &written.budgets {
-        let causes = budget
-            .tools
-            .iter()
-            .filter_map(|it| mismatch(it, None, tool));
-        found.extend(causes.map(|it| format!("the budget `{name}` is outdated, because {it}")));
-    }
-    found
-}
 
-fn mismatch(
-    pattern: &str,
-    rule: Option<&Rule>,
-    (key, actions): (&str, &Actions<'_>),
-) -> Option<String> {
-    let (server, name) = split(pattern);
-    if server != key {
-        return None;
-    }
-    let named: Vec<_> = actions
-        .iter()
-        .filter(|it| matches_pattern(name, it.0))
-        .collect();
-    if named.is_empty() {
-        // A pattern for any server still applies to later ones.
-        return (key != ALL_TOOLS).then(|| format!("`{key}` has no tool `{name}`"));
-    }
-    let rule = rule?;
-    // In a list, it is enough that another server has the argument.
-    let is_only_pattern = rule.decision()?.1.iter().count() == 1;
-    if name.contains('*') && !is_only_pattern {
-        return None;
-    }
-    let mut arguments = rule.when.iter().filter(|it| !it.1.is_free()).map(|it| it.0);
-    let missing = arguments.find(|argument| {
-        named
+    /// Also returns whether an installed tool may have the missing part under another name.
+    fn mismatch(&self, pattern: &str, actions: &Actions<'_>) -> Option<(String, bool)> {
+        let (server, name) = split(pattern);
+        let named: Vec<_> = actions
             .iter()
-            .all(|it| Argument::find(it.1, argument).is_none())
-    })?;
-    Some(format!("`{pattern}` has no argument `{missing}`"))
-}
-
-/// Like [`restrictions`], for all installed tools.
-pub fn of_installed(bundle: &Bundle, installed: &[ActionSummary]) -> Vec<String> {
-    let mut skills = BTreeMap::new();
-    add_installed(&mut skills, installed);
-    let mut by_name = BTreeMap::<_, Vec<_>>::new();
-    for skill in skills.values() {
-        let actions = skill
-            .actions
-            .iter()
-            .map(|it| (it.listed.action.as_str(), &it.listed.input));
-        by_name
-            .entry(skill.name.as_str())
-            .or_default()
-            .extend(actions);
+            .filter(|it| matches_pattern(name, it.0))
+            .collect();
+        if named.is_empty() {
+            return match server {
+                ALL_TOOLS if name.contains('*') => None,
+                ALL_TOOLS => Some((format!("no server has a tool `{name}`"), false)),
+                _ if actions.is_empty() => Some((format!("`{server}` is not installed"), false)),
+                _ => Some((format!("`{server}` has no tool `{name}`"), true)),
+            };
+        }
+        let rule = self.rule?;
+        // In a list, it is enough that another server has the argument.
+        if name.contains('*') && self.patterns.iter().count() > 1 {
+            return None;
+        }
+        let mut arguments = rule.when.iter().filter(|it| !it.1.is_free()).map(|it| it.0);
+        let missing = arguments.find(|argument| {
+            named
+                .iter()
+                .all(|it| Argument::find(it.1, argument).is_none())
+        })?;
+        let is_by_kind = condition_by_kind(rule).is_some();
+        (!is_by_kind || named.iter().any(|it| is_misspelled(missing, it.1))).then(|| {
+            (
+                format!("`{pattern}` has no argument `{missing}`"),
+                !is_by_kind,
+            )
+        })
     }
-    let written = written(bundle);
-    by_name.retain(|key, _| !is_reserved(key));
-    let all: Vec<_> = by_name.values().flatten().copied().collect();
-    if !all.is_empty() {
-        by_name.insert(ALL_TOOLS, all);
-    }
-    let found = by_name
-        .iter()
-        .flat_map(|(key, actions)| find(&written, (key, actions)));
-    found.collect()
 }

@@ -9,7 +9,10 @@ use contracts::{
     ids::PrincipalId,
     rule::{Budget, Rule},
 };
-use serde::{Deserialize, Serialize, de::DeserializeOwned};
+use serde::{
+    Deserialize, Serialize,
+    de::{DeserializeOwned, IgnoredAny},
+};
 use serde_json::{Map, Value, json};
 
 use crate::settings::{reset, set};
@@ -37,6 +40,7 @@ pub struct ConsoleRules {
 pub(crate) struct ProjectParts {
     pub file: Option<String>,
     pub declared: Declared,
+    pub tools: BTreeMap<String, IgnoredAny>,
     generated: BTreeSet<String>,
     written: BTreeSet<String>,
 }

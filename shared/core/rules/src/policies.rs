@@ -94,7 +94,8 @@ impl Compiler<'_> {
                 .map(policy::survey::Tool::name)
                 .collect();
         }
-        let missing = self.missing_currencies(&scopes, quota.currency());
+        let mut missing = self.missing_currencies(&scopes, quota.currency());
+        missing.extend(self.unmatched_patterns(&scopes));
         self.compiled
             .warnings
             .extend(missing.into_iter().map(problem));

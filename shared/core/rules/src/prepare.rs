@@ -76,6 +76,7 @@ impl Current<'_> {
             written: &BTreeMap::new(),
             engine: &engine,
             origins: &output.origins,
+            awaiting_tools: &output.awaiting_tools,
             skills: &skills,
             people: &people,
             location: context.location,

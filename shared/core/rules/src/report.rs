@@ -55,6 +55,8 @@ pub struct Subject<'a> {
     pub written: &'a BTreeMap<String, String>,
     pub engine: &'a Engine,
     pub origins: &'a BTreeMap<String, Origin>,
+    /// See [`Compiled::awaiting_tools`](crate::compile::Compiled::awaiting_tools).
+    pub awaiting_tools: &'a BTreeSet<usize>,
     pub skills: &'a [Skill],
     pub people: &'a Roster,
     pub location: Location,
@@ -269,10 +271,9 @@ impl Subject<'_> {
             };
             let is_own = |it: &Preview| self.rule_of(it) == Some(&origin);
             let covered = by_rule.get(&origin).map(Vec::as_slice).unwrap_or_default();
-            // Built-in skills are not surveyed, and `*` may be meant for tools that are added later.
-            let is_surveyed = !patterns
-                .iter()
-                .any(|it| it.starts_with("core.") || (it == "*" && surveyed.is_empty()));
+            // Built-in skills and later tools are not surveyed.
+            let is_surveyed = !self.awaiting_tools.contains(&index)
+                && !patterns.iter().any(|it| it.starts_with("core."));
             if covered.is_empty() && is_surveyed {
                 problems.insert(index, origin.problem("it has no effect, because no call that earlier rules leave can match it: move it up, or remove it"));
                 continue;

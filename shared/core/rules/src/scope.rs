@@ -86,6 +86,9 @@ impl Scope {
             return Ok(vec![Self::all()]);
         }
         let (server, action) = split(pattern);
+        if server == ALL_TOOLS && action.contains('*') {
+            return Ok(vec![Self::AnySkill(action.to_owned())]);
+        }
         let matching = skills.iter().filter(|it| {
             it.name.as_str() == server
                 || it.key.as_str() == server
@@ -125,11 +128,15 @@ impl Scope {
             ));
         }
         if server == ALL_TOOLS {
-            // Only a policy for a single action can lower its risk.
-            scopes.retain(|it| matches!(it, Self::Action(..)));
+            // Only the policies for single actions can lower a risk, so both kinds are needed.
             scopes.push(Self::AnySkill(action.to_owned()));
         }
         Ok(scopes)
+    }
+
+    /// Returns whether it is a pattern for any skill that no known action matches.
+    pub(crate) fn awaits_tools(&self, skills: &[Skill]) -> bool {
+        matches!(self, Self::AnySkill(_)) && self.actions(skills).next().is_none()
     }
 
     /// Replaces a scope for any skill with the skills that are known now.

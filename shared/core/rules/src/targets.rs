@@ -65,13 +65,7 @@ impl Action {
 
     /// Returns whether an argument that a condition reads as `kind` is a recipient, a path or an account.
     pub(crate) fn target_kind(&self, pointer: &str, kind: ValueType) -> Option<Meaning> {
-        let stated = [
-            (ValueType::Path, Meaning::Path),
-            (ValueType::Email, Meaning::Recipient),
-            (ValueType::Account, Meaning::Account),
-        ];
-        let stated = stated.into_iter().find(|it| it.0 == kind).map(|it| it.1);
-        let own = stated.or_else(|| self.meanings().get(pointer).copied());
+        let own = stated_target(kind).or_else(|| self.meanings().get(pointer).copied());
         own.filter(|it| matches!(it, Meaning::Recipient | Meaning::Account | Meaning::Path))
     }
 
@@ -131,6 +125,16 @@ impl Action {
         all.extend(labels.into_iter().map(|it| (it, Meaning::Setting)));
         all
     }
+}
+
+/// Returns the kind of target that a condition implies, whatever its argument is.
+pub(crate) fn stated_target(kind: ValueType) -> Option<Meaning> {
+    let stated = [
+        (ValueType::Path, Meaning::Path),
+        (ValueType::Email, Meaning::Recipient),
+        (ValueType::Account, Meaning::Account),
+    ];
+    stated.into_iter().find(|it| it.0 == kind).map(|it| it.1)
 }
 
 /// The name of an attachment that also has a path is only what its recipient sees.

@@ -49,6 +49,7 @@ use clap_complete::Shell;
 use client::failure::{EXIT_CODES, Failure};
 use contracts::{bundle::Bundle, draft::Draft, manifest::SkillManifest};
 use local::demo;
+use local::up::saved_settings::last_generation;
 use terminal::{
     screen::{print_line, stdout_error},
     session::GlobalArgs,
@@ -286,16 +287,36 @@ async fn complete(
     Ok(parse(arguments).0.command)
 }
 
+/// Runs a command whose errors advise running `up`, which cannot start once a restore has replaced it.
+fn unless_replaced(
+    command: impl Future<Output = Result<(), Failure>>,
+    global: &GlobalArgs,
+) -> impl Future<Output = Result<(), Failure>> {
+    let command = Box::pin(command);
+    async move {
+        let result = command.await;
+        if matches!(result, Err(Failure::Unreachable { .. } | Failure::Usage(_)))
+            && let Some(fence) = last_generation::fence(&global.context_sibling("")).await
+        {
+            let what = "the control plane is not running";
+            return Err(Failure::unreachable(what, fence.to_string()));
+        }
+        result
+    }
+}
+
 async fn dispatch(command: Command, global: &GlobalArgs) -> Result<ExitCode, Failure> {
     match command {
         Command::Up(args) => Box::pin(up::run(*args, global)).await?,
         Command::Init(args) => project::init::run(&args, global)?,
         Command::Check(args) => Box::pin(project::check::run(args, global)).await?,
         Command::Suggest(args) => Box::pin(project::suggest::run(args, global)).await?,
-        Command::Diff(args) => Box::pin(project::remote::diff(args, global)).await?,
-        Command::Apply(args) => Box::pin(project::remote::apply(args, global)).await?,
+        Command::Diff(args) => unless_replaced(project::remote::diff(args, global), global).await?,
+        Command::Apply(args) => {
+            unless_replaced(project::remote::apply(args, global), global).await?
+        }
         Command::Export(args) => Box::pin(project::export::run(args, global)).await?,
-        Command::Status => status::run(global).await?,
+        Command::Status => unless_replaced(status::run(global), global).await?,
         Command::Open => open::run(global).await?,
         Command::Log(args) => log::run(args, global).await?,
         Command::Approve(args) => Box::pin(execution::vote::approve(args, global)).await?,

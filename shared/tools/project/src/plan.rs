@@ -96,6 +96,7 @@ impl Plan {
             written: &project.cedar.policies,
             engine: &engine,
             origins: &compiled.origins,
+            awaiting_tools: &compiled.awaiting_tools,
             skills: &skills,
             people: &people.roster,
             location: workspace.location,

@@ -45,6 +45,10 @@ impl Source {
         contracts::canonical::Digest::of(self.text.as_bytes())
     }
 
+    pub fn is_blank(&self) -> bool {
+        self.text.trim().is_empty()
+    }
+
     /// Also returns the empty values in rules, which do not keep a project from starting.
     pub fn parse(&self) -> Result<(ProjectFile, Vec<Problem>), Failure> {
         let shown = self.path.display();
@@ -53,7 +57,7 @@ impl Source {
         let mut value = match serde_json::from_str(&document.json) {
             Ok(Value::Null) => Value::Object(Map::new()),
             Ok(value) => value,
-            Err(_) if self.text.trim().is_empty() => Value::Object(Map::new()),
+            Err(_) if self.is_blank() => Value::Object(Map::new()),
             Err(error) => return Err(Failure::Unsuccessful(format!("{shown}: {error}"))),
         };
         // A section whose entries are all commented out is null.

@@ -186,6 +186,8 @@ async function writeRules({ page, agent, tokens, call, checkPage }) {
 
   await page.getByRole('link', { name: 'Tools' }).click();
   await button(page, 'Remove shop').click();
+  await page.getByText('These tools are named in rule 1').waitFor();
+  await checkPage('remove-connection', page);
   await confirm(page, 'Remove tools');
   await page.locator('.skill', { hasText: 'shop' }).getByText('not in use').waitFor();
 }

@@ -5,9 +5,11 @@ import type { Rule } from './rules';
 
 export const PROJECT_FILE = 'controlplane.yaml';
 
+type Budgets = Record<string, { tools: string | string[] }>;
+
 interface ProjectRecord {
   file?: string;
-  declared?: { rules?: Rule[]; teams?: Record<string, string[]> };
+  declared?: { rules?: Rule[]; budgets?: Budgets; teams?: Record<string, string[]> };
   tools?: Record<string, { skills: string[] }>;
   principals?: string[];
   notifications?: Record<string, string>;
@@ -18,6 +20,7 @@ interface ProjectRecord {
 export interface Managed {
   file: string;
   rules: Rule[];
+  budgets: Budgets;
   teams: string[];
   skills: string[];
   principals: string[];
@@ -31,6 +34,7 @@ export function managedBy(bundle: Bundle | undefined): Managed {
   return {
     file: record.file ?? PROJECT_FILE,
     rules: record.declared?.rules ?? [],
+    budgets: record.declared?.budgets ?? {},
     teams: Object.keys(record.declared?.teams ?? {}),
     skills: Object.values(record.tools ?? {}).flatMap(({ skills }) => skills),
     principals: record.principals ?? [],

@@ -34,6 +34,17 @@ export const listOf = <T>(value: T | T[] | null | undefined): T[] =>
 
 export const decisionOf = (rule: Rule): Decision => (rule.allow ? 'allow' : rule.ask ? 'ask' : 'deny');
 
+/** Returns the rules and budgets that name a server, as `rule 2` or `the budget refunds`. */
+export function entriesNaming(bundle: Bundle | undefined, server: string): string[] {
+  const names = (patterns: string | string[] | null | undefined) =>
+    listOf(patterns).some((pattern) => pattern.split(pattern.includes('/') ? '/' : '__')[0] === server);
+  const rules = rulesOf(bundle).flatMap((rule, index) =>
+    names(rule[decisionOf(rule)]) ? [`rule ${index + 1}`] : [],
+  );
+  const budgets = Object.entries(managedBy(bundle).budgets).filter(([, { tools }]) => names(tools));
+  return [...rules, ...budgets.map(([name]) => `the budget ${name}`)];
+}
+
 /** The server returns rules in one canonical form. */
 export const isSameRule = (one: Rule, other: Rule) => stringifyJson(one) === stringifyJson(other);
 

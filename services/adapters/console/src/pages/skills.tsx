@@ -11,6 +11,7 @@ import '../styles/skills.css';
 import type { ActionSummary, SkillSummary, UntrustedSkill } from '../api/types';
 import { sentenceCase } from '../model/labels';
 import { type Manifest, parseManifest } from '../model/manifest';
+import { entriesNaming } from '../model/rules';
 import { EmptyState, ErrorState, Skeleton, useLoad } from '../parts/load';
 import { Risk } from '../parts/status-icon';
 import { Timestamp } from '../parts/time';
@@ -203,7 +204,12 @@ export function Skills() {
       />
       {isConnecting && <ConnectTools onDone={onDone} close={() => setConnecting(false)} />}
       {removing && (
-        <RemoveConnection connection={removing} onDone={onDone} close={() => setRemoving(undefined)} />
+        <RemoveConnection
+          connection={removing}
+          namedBy={entriesNaming(value?.bundle, removing.name)}
+          onDone={onDone}
+          close={() => setRemoving(undefined)}
+        />
       )}
       {uploadFailure && (
         <p class="note settings-banner" role="alert">

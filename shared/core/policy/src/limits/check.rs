@@ -81,7 +81,7 @@ pub(crate) fn findings(
             let name = name.clone();
             add(BundleError::LimitName { name }, path.clone());
         }
-        if limit.of.is_empty() {
+        if limit.of.is_empty() && limit.patterns.is_empty() {
             add(BundleError::LimitScopeEmpty, format!("{path}/of"));
         }
         for (index, of) in limit.of.iter().enumerate() {

@@ -22,7 +22,7 @@ pub fn warnings(active: &Bundle, new: &Bundle, now: Timestamp) -> Vec<String> {
                     .limits
                     .iter()
                     .filter(|(id, _)| !new.limits.contains_key(*id));
-                let (old, _) = removed.find(|(_, old)| !old.of.is_disjoint(&limit.of))?;
+                let (old, _) = removed.find(|(_, old)| old.overlaps(limit))?;
                 format!("it replaces `{old}`")
             }
         };

@@ -15,10 +15,7 @@ use contracts::{
     },
     registry::OperationName,
 };
-use local::up::{
-    project::status::{Saved, State, Status},
-    saved_settings::last_generation,
-};
+use local::up::project::status::{Saved, State, Status};
 use ops::doctor::{
     backup, channels,
     finding::{self, Finding},
@@ -82,19 +79,6 @@ struct Tools {
 }
 
 pub async fn run(global: &GlobalArgs) -> Result<(), Failure> {
-    let result = Box::pin(print_report(global)).await;
-    if matches!(result, Err(Failure::Unreachable { .. }))
-        && let Some(fence) = last_generation::fence(&global.context_sibling("")).await
-    {
-        return Err(Failure::unreachable(
-            "the control plane is not running",
-            fence.to_string(),
-        ));
-    }
-    result
-}
-
-async fn print_report(global: &GlobalArgs) -> Result<(), Failure> {
     let session = global.session("admin")?;
     let api = &session.api;
     let mut tools: BTreeMap<SkillKey, Tools> = BTreeMap::new();
@@ -106,9 +90,9 @@ async fn print_report(global: &GlobalArgs) -> Result<(), Failure> {
         )
         .await,
     )?;
-    let actions = actions.unwrap_or_default();
     for action in actions
         .iter()
+        .flatten()
         .filter(|it| !is_reserved(it.skill_key.as_str()))
     {
         let entry = tools.entry(action.skill_key.clone()).or_default();
@@ -161,7 +145,8 @@ async fn print_report(global: &GlobalArgs) -> Result<(), Failure> {
         lacks_policy,
         has_incomplete_edit: bundle.is_some_and(|it| it.pending.is_some()),
         rules: bundle
-            .map(|it| ops::doctor::trial::outdated_rules(it, &actions))
+            .zip(actions.as_ref())
+            .map(|it| ops::doctor::trial::outdated_rules(it.0, it.1))
             .unwrap_or_default(),
         stopped: stopped(api, &record).await?,
         tools,

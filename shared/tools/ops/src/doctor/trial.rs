@@ -8,6 +8,7 @@ use contracts::{
     registry::OperationName,
     wording::{sanitize_text, trial_warning},
 };
+use rules::outdated::Outdated;
 use serde_json::json;
 
 use super::{finding::Finding, setup::Setup};
@@ -28,14 +29,21 @@ pub async fn check(setup: &Setup) -> Vec<Finding> {
         )
     });
     let actions = calls::all_items(&api, OperationName::ActionList, json!({})).await;
-    let outdated = outdated_rules(&active.bundle, &actions.unwrap_or_default());
+    let outdated = actions.map(|it| outdated_rules(&active.bundle, &it));
+    let outdated = outdated.unwrap_or_default();
     trial.into_iter().chain(edit).chain(outdated).collect()
 }
 
 pub fn outdated_rules(bundle: &Bundle, installed: &[ActionSummary]) -> Vec<Finding> {
-    let causes = rules::outdated::of_installed(bundle, installed).into_iter();
-    let advice = "adapt it to the tool's current version";
-    causes
-        .map(|it| Finding::problem(sanitize_text(&it), advice))
-        .collect()
+    let describe = |outdated: Outdated| {
+        let text = sanitize_text(&outdated.text);
+        if outdated.is_escaped {
+            Finding::problem(text, "adapt it to the tool's current version")
+        } else {
+            let advice = "adapt or remove it, or install the tool; until then, every edit of the rules fails";
+            Finding::warning(text, advice)
+        }
+    };
+    let outdated = rules::outdated::of_installed(bundle, installed);
+    outdated.into_iter().map(describe).collect()
 }

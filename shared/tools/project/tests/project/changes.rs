@@ -123,6 +123,15 @@ fn what_the_file_does_not_manage_is_left_alone() {
 
 #[test]
 fn a_change_shows_the_host_of_an_address_but_not_its_secrets() {
+    let tool = "tools: { shop: { url: 'https://shop.example/mcp?key=hunter22' } }";
+    let files = Files::new();
+    let project = project::loaded::Project::load(&files.write("tool.yaml", tool)).unwrap();
+    let changes = project::changes::before_pinning(&project, &workspace());
+    assert_eq!(
+        changes[0].text,
+        "+ tool shop: https://shop.example/mcp?[secret]"
+    );
+
     let text = "notifications:
   desk: { kind: webhook, url: 'https://desk.example/hook?token=hunter22', secretFile: desk.secret }
   chat: { kind: slack, url: 'https://chat.example/services/T1/hunter22hunter22hunter22' }";

@@ -203,3 +203,16 @@ notifications: { desk: { kind: webhook, url: 'https://desk.example/notices', sec
         "{notes}"
     );
 }
+
+#[test]
+fn an_export_names_the_installed_tools_that_it_omits() {
+    let mut workspace = workspace();
+    let skill =
+        json!({ "skillKey": "files", "version": "1.0.0", "status": "installed", "verified": true });
+    workspace.skills = vec![serde_json::from_value(skill).unwrap()];
+    let notes = export(&workspace).notes.join("\n");
+    assert!(
+        notes.contains("`files` is omitted: add its entry"),
+        "{notes}"
+    );
+}

@@ -1,6 +1,8 @@
 //! A rule also restricts the tools that are installed after it was compiled.
 
-use contracts::{rule::Decision, time::Timestamp};
+use contracts::{
+    bundle::Bundle, operations::action::ActionSummary, rule::Decision, time::Timestamp,
+};
 use project::{
     examples::Evaluator, file::Example, loaded::Project, plan::Plan, workspace::Workspace,
 };
@@ -279,20 +281,143 @@ fn a_restriction_is_outdated_once_its_tool_or_argument_is_gone() {
 budgets: { reads: { tools: files/read_*, limit: 5 per day } }";
     let bundle = Files::new().plan(text, &workspace()).unwrap().bundle;
     let mut actions = workspace().actions;
-    assert_eq!(rules::outdated::of_installed(&bundle, &actions), [""; 0]);
+    assert_eq!(outdated(&bundle, &actions), [""; 0]);
     actions.retain(|it| !["write", "read_all"].contains(&it.action.as_str()));
     for action in &mut actions {
         action.input = json!({ "type": "object", "properties": {} });
     }
     assert_eq!(
-        rules::outdated::of_installed(&bundle, &actions),
+        outdated(&bundle, &actions),
         [
-            "rule 4 is outdated, because `*` has no argument `count`",
-            "rule 2 is outdated, because `files/read` has no argument `mode`",
-            "rule 3 is outdated, because `files` has no tool `write`",
-            "the budget `reads` is outdated, because `files` has no tool `read_*`",
+            "rule 1 is outdated, because `files/read` has no argument `mode`",
+            "escaped: rule 2 is outdated, because `files/read` has no argument `mode`",
+            "escaped: rule 3 is outdated, because `files` has no tool `write`",
+            "escaped: rule 4 is outdated, because `*` has no argument `count`",
+            "escaped: the budget `reads` is outdated, because `files` has no tool `read_*`",
         ]
     );
+}
+
+fn outdated(bundle: &Bundle, actions: &[ActionSummary]) -> Vec<String> {
+    let found = rules::outdated::of_installed(bundle, actions).into_iter();
+    found
+        .map(|it| {
+            format!(
+                "{}{}",
+                if it.is_escaped { "escaped: " } else { "" },
+                it.text
+            )
+        })
+        .collect()
+}
+
+#[test]
+fn an_entry_is_outdated_exactly_if_it_no_longer_compiles() {
+    let files = Files::new();
+    let mut without_mail = workspace();
+    without_mail
+        .actions
+        .retain(|it| it.skill_key.as_str() != "mail");
+    let mut without_tools = workspace();
+    without_tools.actions.clear();
+    for text in [
+        "rules: [{ deny: mail }]",
+        "rules: [{ allow: mail/send }]",
+        "rules: [{ deny: [files/write, mail/send] }]",
+        "rules: [{ deny: '*/send' }]",
+        "rules: [{ deny: '*/sen*' }]",
+        "rules: [{ deny: '*/sen*', when: { mode: add } }]",
+        "rules: [{ allow: '*/sen*', limit: 5 per day }]",
+        "rules: [{ ask: '*', when: { to: { domain: rival.example } } }]",
+        "rules: [{ deny: '*', when: { count: 3 } }]",
+        "budgets: { all: { tools: mail, limit: 5 per day } }",
+        "budgets: { all: { tools: '*/sen*', limit: 5 per day } }",
+    ] {
+        let bundle = files.plan(text, &workspace()).unwrap().bundle;
+        for later in [&without_mail, &without_tools] {
+            let found = outdated(&bundle, &later.actions);
+            let error = files.plan(text, later).err();
+            assert_eq!(
+                found.is_empty(),
+                error.is_none(),
+                "{text}: {found:?} {error:?}"
+            );
+        }
+    }
+}
+
+#[test]
+fn a_pattern_can_be_written_before_any_tool_matches_it() {
+    let text = "rules:
+  - { deny: '*/remove_*' }
+  - { ask: '*/remov*', when: { mode: replace, count: { min: 10 } } }
+  - { deny: '*/pa*', amount: over 1 EUR }
+budgets: { payments: { tools: '*/pa*', limit: 0.50 EUR per day } }";
+    let mut before = workspace();
+    before.actions.retain(|it| it.skill_key.as_str() == "mail");
+    let warnings = Files::new().plan(text, &before).unwrap().warnings;
+    let unmatched = warnings
+        .iter()
+        .filter(|it| it.contains("no tool matches `*/"));
+    assert_eq!(unmatched.count(), 4, "{warnings:?}");
+    let remove = |count, expected| {
+        (
+            "shop/remove",
+            json!({ "mode": "replace", "count": count }),
+            expected,
+        )
+    };
+    expect_in(
+        &before,
+        text,
+        &[
+            ("shop/remove_all", json!({}), Decision::Deny),
+            remove(10, Decision::Ask),
+            remove(9, Decision::Allow),
+            ("shop/pay", json!({ "count": 101 }), Decision::Deny),
+            ("shop/pay", json!({ "count": 51 }), Decision::Deny),
+            ("shop/pay", json!({ "count": 50 }), Decision::Ask),
+        ],
+    );
+    let misspelled = Files::new().plan("rules: [{ deny: '*/wirte' }]", &workspace());
+    assert!(misspelled.err().unwrap().contains("did you mean `write`?"));
+}
+
+#[test]
+fn a_restriction_on_a_kind_of_argument_needs_no_tool_with_its_name() {
+    let text = "rules:
+  - { deny: '*', when: { recipient: { domain: rival.example } } }
+  - { deny: '*', when: { folder: { under: /srv/secret } } }";
+    let call = |with, expected| ("shop/send", with, expected);
+    let calls = [
+        call(json!({ "to": "ann@rival.example" }), Decision::Deny),
+        call(json!({ "output": "/srv/secret/key" }), Decision::Deny),
+        call(
+            json!({ "to": "ann@home.example", "path": "/srv/open" }),
+            Decision::Allow,
+        ),
+    ];
+    expect(text, &calls);
+
+    // The file's own tools have such arguments under other names.
+    let files = Files::new();
+    let mut project = with_tool(&files, "shop");
+    let rules = Project::load(&files.write("rules.yaml", text)).unwrap();
+    project.file.rules = rules.file.rules;
+    let plan = Plan::new(&project, &workspace()).unwrap();
+    let evaluator = Evaluator::new(&project, &plan, Timestamp::from_millis(0)).unwrap();
+    for (call, with, expected) in calls {
+        let outcome = evaluator.evaluate(&example(call, &with)).unwrap();
+        assert_eq!(outcome.decision, expected, "{with}: {outcome:?}");
+    }
+    for misspelled in [
+        "ulr: { domain: rival.example }",
+        "mdoe: add",
+        "pth: { under: /srv }",
+    ] {
+        let text = format!("rules: [{{ deny: '*', when: {{ {misspelled} }} }}]");
+        assert!(files.plan(text, &workspace()).is_err(), "{misspelled}");
+    }
 }
 
 #[test]

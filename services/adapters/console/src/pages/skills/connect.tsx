@@ -233,7 +233,13 @@ function Lines({ request, isApi, close }: { request: ConnectionRequest; isApi: b
   );
 }
 
-export function RemoveConnection({ connection, onDone, close }: Props & { connection: Connection }) {
+interface RemoveProps extends Props {
+  connection: Connection;
+  /** The rules and budgets that name its tools. */
+  namedBy: string[];
+}
+
+export function RemoveConnection({ connection, namedBy, onDone, close }: RemoveProps) {
   const remove = async () => {
     const { position } = await removeConnection(connection.name);
     onDone(`Removed ${connection.name}.`, position);
@@ -244,6 +250,12 @@ export function RemoveConnection({ connection, onDone, close }: Props & { connec
         Agents can no longer use these tools, and calls that wait for approval will not run. The saved token
         is deleted. Past calls stay in the history.
       </p>
+      {namedBy.length > 0 && (
+        <p class="note">
+          These tools are named in {new Intl.ListFormat('en').format(namedBy)}. The next edit of the rules
+          must remove them there too, unless you connect them again.
+        </p>
+      )}
     </FormDialog>
   );
 }

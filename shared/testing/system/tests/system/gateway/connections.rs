@@ -10,7 +10,7 @@ use std::{
 
 use axum::{
     Json, Router,
-    http::{HeaderMap, Uri},
+    http::{HeaderMap, StatusCode, Uri},
     routing::any,
 };
 use reqwest::Method;
@@ -296,6 +296,40 @@ async fn a_connection_obeys_a_correction_and_a_hold() {
 }
 
 #[tokio::test]
+async fn a_connection_compensates_with_its_credential() {
+    let requests = Arc::new(Mutex::new(Vec::new()));
+    let recorded = Arc::clone(&requests);
+    let record = move |uri: Uri, headers: HeaderMap| async move {
+        assert_eq!(headers["x-api-key"], KEY);
+        let query = uri.query().unwrap().to_owned();
+        let status = if query == "note=fail" { 400 } else { 200 };
+        recorded.lock().unwrap().push(query);
+        (StatusCode::from_u16(status).unwrap(), Json(json!({})))
+    };
+    let shop = ThreadServer::start(Router::new().fallback(any(record)));
+    let world = up().await;
+    connect(&world, &mut connection(&shop, &json!({ "type": "string" }))).await;
+    let undo = json!({ "uses": "shop/list", "with": { "note": "undo" } });
+    let draft = json!({ "steps": [
+        { "id": "first", "uses": "shop/list", "with": { "note": "do" }, "compensate": undo },
+        { "id": "second", "uses": "shop/list", "with": { "note": "fail" }, "after": ["first"] },
+    ] });
+    let id = world.submit(&[
+        "Call",
+        "--as",
+        "desktop-agent",
+        "--draft",
+        &draft.to_string(),
+    ]);
+    world.wait_until(&id, "execution.failed").await;
+    assert_eq!(
+        *requests.lock().unwrap(),
+        ["note=do", "note=fail", "note=undo"]
+    );
+    world.replays_without_differences();
+}
+
+#[tokio::test]
 async fn a_file_can_name_a_connection_and_export_explains_what_it_omits() {
     let shop = shop();
     let world = up().await;
@@ -478,16 +512,12 @@ async fn an_outdated_copy_does_not_bring_back_a_removed_connection() {
 async fn the_rules_for_every_tool_cover_a_later_connection() {
     let shop = shop();
     let world = up().await;
-    let mut request = connection(&shop, &json!({ "type": "string" }));
-    request["name"] = json!("outlet");
-    connect(&world, &mut request).await;
     let rules = json!([
         { "deny": "*", "when": { "note": "secret" } },
         { "allow": "*/li*", "limit": "1 call per month" },
     ]);
     activate(&world, &rules).await;
-    request["name"] = json!("shop");
-    connect(&world, &mut request).await;
+    connect(&world, &mut connection(&shop, &json!({ "type": "string" }))).await;
     let call = async |note| call(&world, "list", note).await["outcome"].clone();
     assert_eq!(call("secret").await, "denied");
     assert_eq!(call("a").await, "done");
@@ -513,6 +543,11 @@ async fn a_new_version_of_a_connection_cannot_escape_its_rules() {
         "/connections/shop",
         &json!({}),
     )
+    .await;
+    poll("status reports the missing tool", async || {
+        let rules = world.ask(&["status"])["rules"].to_string();
+        rules.contains("rule 1 is outdated, because `shop` is not installed")
+    })
     .await;
     let document = request["document"].as_str().unwrap().to_owned();
     request["document"] = json!(document.replace("note", "remark"));

@@ -81,6 +81,7 @@ async fn a_remote_apply_needs_a_signature_and_a_second_person_to_lower_a_risk() 
             "{}",
             diff.out
         );
+        diff.stdout_has("two administrators must apply this");
         for _ in 0..2 {
             world
                 .type_in(&apply)
@@ -224,13 +225,25 @@ async fn apply_names_a_removed_person_who_keeps_access() {
 }
 
 #[tokio::test]
-async fn an_apply_that_loses_a_race_suspends_nothing_that_the_other_one_added() {
+async fn an_apply_that_loses_a_race_suspends_nothing() {
     let world = World::up().await;
-    let [first, second] = ["first", "second"].map(|agent| {
-        let file = world.scratch(&format!("{agent}.yaml"));
-        fs::write(&file, format!("agents: [{agent}]")).unwrap();
+    let write = |name: &str, agents: &str, hour: u8| {
+        let file = world.scratch(name);
+        let schedule = format!("{{ cron: '0 {hour} 1 1 *', call: core.echo/echo, agent: bot }}");
+        fs::write(
+            &file,
+            format!("agents: [{agents}]\nschedules: {{ tick: {schedule} }}"),
+        )
+        .unwrap();
         file
-    });
+    };
+    let applied = write("applied.yaml", "bot", 6);
+    world
+        .type_in(&["apply", "--project", &applied, "--yes"])
+        .exits(0);
+    let first = write("first.yaml", "bot", 7);
+    let second = write("second.yaml", "bot, second", 6);
+    let winner = second.clone();
     let url = world.context_field("/url");
     let context = world.path("context.json").display().to_string();
     let other = Arc::new(Mutex::new(Some(second)));
@@ -262,7 +275,9 @@ async fn an_apply_that_loses_a_race_suspends_nothing_that_the_other_one_added() 
     fs::write(&context, proxied.to_string()).unwrap();
     type_in(&["apply", "--context", &context, "--project", &first, "--yes"])
         .exits(1)
-        .stderr_has("VERSION_CONFLICT");
+        .stderr_has("VERSION_CONFLICT")
+        .stderr_has("another `apply` has finished");
+    world.type_in(&["diff", "--project", &winner]).exits(0);
     let users = world.ask(&["user", "list"]);
     let mut users = users["items"].as_array().unwrap().iter();
     assert_eq!(

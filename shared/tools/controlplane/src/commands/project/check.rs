@@ -101,6 +101,12 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
     examples::verify(&project, &plan, System.now())?;
     prepared::check_destinations(&project, false, Checked::Fields)?;
     let mut warnings = plan.warnings.clone();
+    if project.source.is_blank() {
+        warnings.push(format!(
+            "{} is empty: applying it removes everything that an earlier version has set up",
+            file.display()
+        ));
+    }
     if !args.locked {
         warnings.extend(pinning::sign_in_warnings(&project).await);
     }

@@ -11,6 +11,7 @@ use contracts::{bundle::DEVELOPMENT, ids::PrincipalId, manifest::SkillManifest, 
 use host::clock::{Ambient as _, System};
 use local::up::project::prepared::{self, Checked};
 use ops::keys;
+use policy::exemptions;
 use project::{
     PRIVATE_DIRECTORY,
     apply::{Applier, Host, work::Work},
@@ -114,6 +115,8 @@ impl Comparison {
         let stopped = work.as_ref().map(Work::stopped);
         let unfinished = work.map(|it| it.unfinished());
         plan.warnings.extend(stopped.into_iter().flatten());
+        plan.warnings
+            .extend(exemptions::forecast(&workspace.bundle, &plan.bundle));
         if unfinished.is_none() {
             let warning = "you may not read the notification rules, so only the recorded versions are compared";
             plan.warnings.push(warning.to_owned());
@@ -190,6 +193,8 @@ struct Attempt {
     consent: Option<bool>,
     /// The applied version that the file was compared with.
     compared: Option<Record>,
+    /// The version that this run activates.
+    planned: Option<Record>,
 }
 
 pub async fn apply(args: Apply, global: &GlobalArgs) -> Result<(), Failure> {
@@ -201,6 +206,7 @@ pub async fn apply(args: Apply, global: &GlobalArgs) -> Result<(), Failure> {
     let mut attempt = Attempt {
         consent: args.yes.then_some(true),
         compared: None,
+        planned: None,
     };
     let result = Box::pin(apply_all(&args, &mut attempt, global)).await;
     if result.is_err()
@@ -220,17 +226,22 @@ pub async fn apply(args: Apply, global: &GlobalArgs) -> Result<(), Failure> {
 
 /// Applies the restrictions of a file that cannot be applied as a whole. The caller reports why it cannot.
 async fn restrict(file: &Path, attempt: Attempt, global: &GlobalArgs) -> Result<(), Failure> {
-    let Ok(mut project) = Project::load(file) else {
+    let Ok(project) = Project::load(file) else {
         return Ok(());
     };
     let Ok(Session { api, screen, .. }) = global.session("admin") else {
         return Ok(());
     };
     let workspace = Workspace::fetch(&api, Location::Remote, None).await?;
-    // What another `apply` has added meanwhile is not something that this edit removes.
-    project.base = attempt
-        .compared
-        .filter(|it| *it != Record::of(&workspace.bundle));
+    let active = Record::of(&workspace.bundle);
+    // Nobody has seen how the file differs from that version.
+    if attempt.compared.is_some_and(|it| it != active) {
+        if attempt.planned.is_none_or(|it| it != active) {
+            let note = "another `apply` has finished meanwhile, so this file's restrictions do not apply: update your copy, and repeat the command";
+            screen.with_notes_to_stderr().note("note", note);
+        }
+        return Ok(());
+    }
     if attempt.consent.is_none() {
         if restrictions::bundle(&project, &workspace).is_none_or(|it| it.pending.is_none()) {
             return Ok(());
@@ -266,6 +277,7 @@ async fn apply_all(
         has_runner,
     } = Comparison::new(file, Location::Remote, &args.directory, global).await?;
     attempt.compared = Some(Record::of(&workspace.bundle));
+    attempt.planned = Some(Record::of(&plan.bundle));
     project::examples::verify(&project, &plan, System.now())?;
     let screen = session.screen;
     if !plan.changes.is_empty() && !args.yes {

@@ -308,5 +308,13 @@ async fn an_unencrypted_data_directory_moves_to_an_encrypted_storage_and_is_fenc
     restore(&original.data(), &data_in(place.path()), &options)
         .exits(0)
         .stdout_has("the original is fenced");
+    let file = path("controlplane.yaml");
+    fs::write(&file, "").unwrap();
+    for command in ["diff", "apply"] {
+        let answer = original.type_in(&[command, "--project", &file]);
+        answer.exits(3).stderr_has("restore");
+    }
+    let checked = crate::world::type_in(&["check", "--locked", "--project", &file]);
+    checked.exits(0).stdout_has("is empty");
     World::up_in(place).await.ask(&["execution", "get", &id]);
 }
