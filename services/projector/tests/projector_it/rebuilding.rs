@@ -76,3 +76,13 @@ async fn rows_from_another_projection_version_are_rebuilt() {
     database.close().await.unwrap();
     assert_matches_log(&world, id).await;
 }
+
+#[tokio::test]
+async fn the_error_for_a_damaged_database_says_how_to_rebuild_it() {
+    let directory = tempfile::tempdir().unwrap();
+    let path = directory.path().join("read.db");
+    std::fs::write(&path, "garbage".repeat(1000)).unwrap();
+    let opened = projector::database::Database::open(&format!("sqlite://{}", path.display())).await;
+    let error = opened.err().unwrap().to_string();
+    assert!(error.contains("delete it to rebuild it"), "{error}");
+}

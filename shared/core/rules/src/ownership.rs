@@ -9,10 +9,7 @@ use contracts::{
     ids::PrincipalId,
     rule::{Budget, Rule},
 };
-use serde::{
-    Deserialize, Serialize,
-    de::{DeserializeOwned, IgnoredAny},
-};
+use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use serde_json::{Map, Value, json};
 
 use crate::settings::{reset, set};
@@ -40,7 +37,7 @@ pub struct ConsoleRules {
 pub(crate) struct ProjectParts {
     pub file: Option<String>,
     pub declared: Declared,
-    pub tools: BTreeMap<String, IgnoredAny>,
+    pub tools: Map<String, Value>,
     generated: BTreeSet<String>,
     written: BTreeSet<String>,
 }

@@ -313,7 +313,7 @@ async fn dispatch(command: Command, global: &GlobalArgs) -> Result<ExitCode, Fai
         Command::Suggest(args) => Box::pin(project::suggest::run(args, global)).await?,
         Command::Diff(args) => unless_replaced(project::remote::diff(args, global), global).await?,
         Command::Apply(args) => {
-            unless_replaced(project::remote::apply(args, global), global).await?
+            unless_replaced(project::remote::apply(args, global), global).await?;
         }
         Command::Export(args) => Box::pin(project::export::run(args, global)).await?,
         Command::Status => unless_replaced(status::run(global), global).await?,

@@ -216,3 +216,18 @@ fn an_export_names_the_installed_tools_that_it_omits() {
         "{notes}"
     );
 }
+
+#[test]
+fn the_export_of_a_project_names_the_users_that_were_added_beside_it() {
+    let files = Files::new();
+    let project = project::loaded::Project::load(&files.write("controlplane.yaml", "")).unwrap();
+    let mut workspace = workspace();
+    let principals = workspace.principals.as_mut().unwrap();
+    principals[0].source = contracts::principal::PrincipalSource::Api;
+    principals[0].id = "carol".parse().unwrap();
+    let export = Export::of_project(&project, &workspace, Vec::new(), &project.root).unwrap();
+    assert_eq!(
+        export.notes,
+        ["`carol` is omitted: manage it with `controlplane user`"]
+    );
+}
