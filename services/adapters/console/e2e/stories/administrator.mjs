@@ -167,7 +167,7 @@ async function writeRules({ page, agent, tokens, call, checkPage }) {
   };
   await hasRules(1);
   assert.deepEqual((await call(tokens.admin, 'policy.get')).bundle.trust, bundle.trust);
-  for (const count of [2, 1]) {
+  for (const count of [2, 1, 2]) {
     await button(history.first(), 'Undo…').click();
     await confirm(page, 'Undo change');
     await history

@@ -43,7 +43,7 @@ struct Report {
     lacks_policy: bool,
     /// Whether only the restrictions of an edit are in effect.
     has_incomplete_edit: bool,
-    /// The restrictions that a new version of a tool has escaped.
+    /// The rules and budgets that name a tool or an argument which is gone.
     rules: Vec<Finding>,
     /// The tools whose publisher is not trusted, and the project's schedules that are disabled.
     stopped: Vec<Finding>,

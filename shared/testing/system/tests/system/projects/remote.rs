@@ -225,7 +225,13 @@ async fn apply_names_a_removed_person_who_keeps_access() {
 }
 
 #[tokio::test]
-async fn an_apply_that_loses_a_race_suspends_nothing() {
+async fn an_apply_that_loses_a_race_leaves_the_other_one_in_effect() {
+    lose_race("skill.list", "has changed since it was compared").await;
+    lose_race("policy.activate", "VERSION_CONFLICT").await;
+}
+
+/// Lets another `apply` finish just before this one's first request for `operation`.
+async fn lose_race(operation: &'static str, error: &str) {
     let world = World::up().await;
     let write = |name: &str, agents: &str, hour: u8| {
         let file = world.scratch(name);
@@ -247,10 +253,9 @@ async fn an_apply_that_loses_a_race_suspends_nothing() {
     let url = world.context_field("/url");
     let context = world.path("context.json").display().to_string();
     let other = Arc::new(Mutex::new(Some(second)));
-    // It lets the other `apply` finish just before this one activates its policy.
     let forward = move |request: Request| async move {
         let (parts, body) = request.into_parts();
-        if parts.uri.path().ends_with("policy.activate")
+        if parts.uri.path().ends_with(operation)
             && let Some(file) = other.lock().unwrap().take()
         {
             type_in(&["apply", "--context", &context, "--project", &file, "--yes"]).exits(0);
@@ -275,7 +280,7 @@ async fn an_apply_that_loses_a_race_suspends_nothing() {
     fs::write(&context, proxied.to_string()).unwrap();
     type_in(&["apply", "--context", &context, "--project", &first, "--yes"])
         .exits(1)
-        .stderr_has("VERSION_CONFLICT")
+        .stderr_has(error)
         .stderr_has("another `apply` has finished");
     world.type_in(&["diff", "--project", &winner]).exits(0);
     let users = world.ask(&["user", "list"]);

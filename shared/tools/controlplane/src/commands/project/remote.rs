@@ -7,7 +7,9 @@ use std::{
 };
 
 use client::{calls, failure::Failure};
-use contracts::{bundle::DEVELOPMENT, ids::PrincipalId, manifest::SkillManifest, time::Timestamp};
+use contracts::{
+    bundle::DEVELOPMENT, ids::PrincipalId, manifest::SkillManifest, problem::Code, time::Timestamp,
+};
 use host::clock::{Ambient as _, System};
 use local::up::project::prepared::{self, Checked};
 use ops::keys;
@@ -237,7 +239,7 @@ async fn restrict(file: &Path, attempt: Attempt, global: &GlobalArgs) -> Result<
     // Nobody has seen how the file differs from that version.
     if attempt.compared.is_some_and(|it| it != active) {
         if attempt.planned.is_none_or(|it| it != active) {
-            let note = "another `apply` has finished meanwhile, so this file's restrictions do not apply: update your copy, and repeat the command";
+            let note = "another `apply` has finished meanwhile, so this file's rules do not apply: update your copy, see `controlplane diff`, and repeat the command";
             screen.with_notes_to_stderr().note("note", note);
         }
         return Ok(());
@@ -287,6 +289,7 @@ async fn apply_all(
         attempt.consent = Some(answer.is_ok());
         answer?;
     }
+    require_unchanged(&session, &workspace).await?;
     let host = RemoteHost {
         key: args
             .key
@@ -331,6 +334,18 @@ async fn apply_all(
         lines.join("\n")
     });
     Ok(())
+}
+
+/// Activating the policy detects the same, but only after the file's removals have taken effect.
+async fn require_unchanged(session: &Session, compared: &Workspace) -> Result<(), Failure> {
+    match calls::policy(&session.api, None, None).await {
+        Ok(active) if active.summary.hash != compared.version => Err(Failure::Unsuccessful(
+            "the policy has changed since it was compared with the file: repeat the command"
+                .to_owned(),
+        )),
+        Err(failure) if !failure.has_code(Code::PolicyNotFound) => Err(failure),
+        Ok(_) | Err(_) => Ok(()),
+    }
 }
 
 /// Adds a key to the trusted publishers, and lets it continue the tools that `up` or the console has installed.
