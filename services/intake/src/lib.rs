@@ -139,7 +139,13 @@ async fn report(intake: Arc<Intake>, slack_file: Option<Arc<SlackFile>>) {
             file.settings();
         }
         let mut status = edge::replica::describe(Service::Intake.as_str(), principals.seal());
-        status.principals_file = principals.check_files();
+        status.principals_file = Some(principals.check_files());
+        status.settings = Some(edge::replica::settings(&[
+            config::names::IDENTITY_PROVIDERS_FILE,
+            config::names::QUOTAS_FILE,
+            config::names::SLACK_FILE,
+            config::names::CONSOLE_URL,
+        ]));
         status
     };
     edge::replica::report(Arc::clone(&intake.host), status).await;

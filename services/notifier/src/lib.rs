@@ -36,6 +36,7 @@ mod text;
 use std::sync::Arc;
 
 use contracts::event::Service;
+use contracts::operations::health::ReplicaStatus;
 use edge::{
     config::{Config, names},
     serve::Work,
@@ -108,10 +109,21 @@ pub fn start_with(
 async fn report(host: Arc<Host>, outbox: Arc<Outbox>, has_project: bool) -> anyhow::Result<()> {
     let status = || {
         outbox.destinations.file.current();
-        edge::replica::describe(Service::Notifier.as_str(), None)
+        describe_replica()
     };
     if !has_project {
         edge::replica::report(host, status).await;
     }
     Ok(())
+}
+
+/// Returns what every notifier reports about itself.
+pub fn describe_replica() -> ReplicaStatus {
+    ReplicaStatus {
+        settings: Some(edge::replica::settings(&[
+            names::NOTICES_FILE,
+            names::CONSOLE_URL,
+        ])),
+        ..edge::replica::describe(Service::Notifier.as_str(), None)
+    }
 }

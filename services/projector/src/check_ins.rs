@@ -23,6 +23,7 @@ use contracts::{
     },
 };
 use domain::{catalogue::Catalogue, principal::directory::Entry};
+use edge::config::names;
 use journal::{
     format_error_chain,
     request::{Incoming, Reply},
@@ -130,9 +131,17 @@ pub async fn serve(api: &Arc<Api>) {
 }
 
 fn own_status(api: &Api) -> ReplicaStatus {
+    let mut settings =
+        edge::replica::settings(&[names::IDENTITY_PROVIDERS_FILE, names::CONSOLE_URL]);
+    let key = api.signer.as_ref().map(|it| it.verifier().to_string());
+    settings.insert(
+        names::CHECKPOINT_KEY_FILE.to_owned(),
+        edge::replica::fingerprint(key),
+    );
     ReplicaStatus {
+        settings: Some(settings),
         backup: Some(api.check_ins.backup.borrow().clone()),
-        principals_file: api.authenticator.principals().check_files(),
+        principals_file: Some(api.authenticator.principals().check_files()),
         ..api.check_ins.own.clone()
     }
 }

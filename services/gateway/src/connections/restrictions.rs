@@ -9,7 +9,8 @@ use super::{
     discovery::{Discovered, invalid},
 };
 
-const ADVICE: &str = "remove that rule, connect the tools, and write it again";
+const ADVICE: &str =
+    "place a hold on the tools, remove that rule, connect them, and write it again";
 
 /// `known` has every version that was ever installed.
 pub fn check(found: &Discovered, bundle: &Bundle, known: &[SkillSummary]) -> Result<(), Problem> {

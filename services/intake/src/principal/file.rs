@@ -68,6 +68,13 @@ pub(crate) async fn record(intake: &Intake, is_urgent: bool) -> Result<(), Probl
             );
         }
         let known = entry.map_or(&never_added, |entry| &entry.history);
+        if recorded.is_none() && declaration.is_some() && is_outdated(intake, known) {
+            tracing::error!(
+                %workspace, principal = %id,
+                "ignoring an entry of the principals file, because the principal was revoked after this copy was written"
+            );
+            continue;
+        }
         let aggregate = AggregateId::principal(workspace.clone(), id);
         let deciding = async { file::record(known, id, declaration, intake.host.now()) };
         let Ok(events) = incident::guard(&intake.host, &aggregate, deciding).await else {
@@ -82,6 +89,13 @@ pub(crate) async fn record(intake: &Intake, is_urgent: bool) -> Result<(), Probl
     }
     *recorded = Some(declared);
     Ok(())
+}
+
+/// Returns whether this process's copy of the file predates a principal's revocation, which it must not undo.
+fn is_outdated(intake: &Intake, history: &PrincipalHistory) -> bool {
+    let principals = intake.authenticator.principals();
+    let revocation = history.revoked.as_ref();
+    revocation.is_some_and(|it| principals.is_file_older_than(it.revoked_at))
 }
 
 /// Returns the principals whose entries may have to be recorded.

@@ -123,6 +123,7 @@ impl Compiler<'_> {
         };
         let problem = |message: String| rule_problem(index, "", message);
         let named = Scope::resolve_all(patterns, self.context.skills).map_err(problem)?;
+        self.compiled.names_any_server |= named.iter().any(Scope::is_for_any_skill);
         let mut scopes = named.clone();
         if rule.when.values().any(|it| !it.is_free()) {
             let known = named.iter().flat_map(|it| it.by_skill(self.context.skills));
@@ -175,6 +176,8 @@ impl Compiler<'_> {
             self.compiled.ineffective.insert(index, problem(message));
         }
         self.note_exposures(&clauses, &reach);
+        self.add_limit(&mut clauses)
+            .map_err(|it| rule_problem(index, "limit", it))?;
         for scope in named.iter().filter(|it| hiding(it).is_none()) {
             let mut clause = start(scope, clauses.len());
             if self.add_later_tests(&mut clause, &reach)? {
@@ -182,8 +185,6 @@ impl Compiler<'_> {
                 clauses.push(clause);
             }
         }
-        self.add_limit(&mut clauses)
-            .map_err(|it| rule_problem(index, "limit", it))?;
         Ok(clauses)
     }
 
@@ -212,6 +213,20 @@ impl Compiler<'_> {
                 "no tool has the argument `{name}` yet, so it applies to the arguments of the same kind, and to later tools"
             );
             warnings.push(rule_problem(index, &pointer::join("when", name), message));
+        }
+        let unmatched = named.iter().filter(|it| it.awaits_tools(known));
+        let mut allowing =
+            unmatched.filter_map(|scope| self.open_allows.iter().find(|it| it.1.covers(scope)));
+        if let Some((earlier, _)) = allowing.next().filter(|_earlier| rule.allow.is_none()) {
+            let message = format!(
+                "rule {} can allow the same later tools, and matches first: move this rule above it",
+                earlier + 1
+            );
+            warnings.push(rule_problem(index, "", message));
+        }
+        if rule.allow.is_some() && !rule.is_conditional() {
+            self.open_allows
+                .extend(named.iter().map(|it| (index, it.clone())));
         }
         self.compiled.warnings.extend(warnings);
         let awaits_tools = missing.is_some() || named.iter().all(|it| it.awaits_tools(known));

@@ -17,7 +17,7 @@ use crate::{
     people::Roster,
     problem::Problem,
     quantity::{AmountTest, Quota},
-    scope::Skill,
+    scope::{Scope, Skill},
 };
 
 /// Who runs the servers of the tools.
@@ -58,6 +58,8 @@ pub struct Compiled {
     pub ineffective: BTreeMap<usize, Problem>,
     /// The rules that may match only later tools, by index.
     pub awaiting_tools: BTreeSet<usize>,
+    /// Whether some rule or budget has a pattern for every server. Other tools could make it invalid.
+    pub names_any_server: bool,
 }
 
 pub struct Compiler<'a> {
@@ -70,6 +72,8 @@ pub struct Compiler<'a> {
     pub(crate) exposures: Vec<Exposure<'a>>,
     /// The tools that the rules so far allow without any condition.
     pub(crate) always_allowed: BTreeSet<String>,
+    /// The scopes of those rules, each with the rule's index.
+    pub(crate) open_allows: Vec<(usize, Scope)>,
 }
 
 impl<'a> Compiler<'a> {
@@ -83,6 +87,7 @@ impl<'a> Compiler<'a> {
             totals: BTreeMap::new(),
             exposures: Vec::new(),
             always_allowed: BTreeSet::new(),
+            open_allows: Vec::new(),
         }
     }
 

@@ -2,10 +2,11 @@
 //! console. Their arguments are unknown here, so the engine finds them in each call.
 //!
 //! An `ask` or `deny` with conditions on arguments gets one more policy for those tools. An `allow` with such conditions never
-//! matches a new tool, but checks the targets that a new version adds.
+//! matches a new tool, but checks the targets that a new version adds. If it has a limit, a new tool needs approval instead,
+//! because it could otherwise run by default, without being counted.
 //!
-//! A call can show a recipient, an account, a path or SQL that its schema does not. If a restriction has only such a condition,
-//! its additional policy therefore also covers the known tools that no file lists. Compiling the rules again would otherwise loosen them.
+//! A call can show a recipient, an account, a path or SQL that its schema does not. The additional policy of a restriction
+//! therefore also covers the known tools that no file lists. Compiling the rules again would otherwise loosen them.
 
 use std::collections::BTreeSet;
 
@@ -47,9 +48,13 @@ impl Compiler<'_> {
             .iter()
             .filter(|it| !it.1.is_free())
             .collect();
-        if when.is_empty() || clause.decision == Decision::Allow || !can_grow(&clause.scope, known)
-        {
+        let is_allow = clause.decision == Decision::Allow;
+        let is_limited = clause.rule.limit.is_some() && !matches!(clause.scope, Scope::Action(..));
+        if when.is_empty() || (is_allow && !is_limited) || !can_grow(&clause.scope, known) {
             return Ok(false);
+        }
+        if is_allow {
+            clause.decision = Decision::Ask;
         }
         // The first tool that has all arguments shows what they are.
         let example = reach.skills.iter().find_map(|skill| {
@@ -81,7 +86,6 @@ impl Compiler<'_> {
             is_pinned: false,
             actions: Vec::new(),
         };
-        let is_single = when.len() == 1;
         for ((name, condition), argument) in when.into_iter().zip(&arguments) {
             let site = Site {
                 paths: self.context.paths,
@@ -99,13 +103,19 @@ impl Compiler<'_> {
             })?;
             let except = named_arguments(clause.rule);
             let (id, input) = self.inputs.entry(Reading {
-                label: &format!("later {}", argument.pointer),
+                label: &format!(
+                    "{} {}",
+                    if is_allow { "new" } else { "later" },
+                    argument.pointer
+                ),
                 kind: test.kind,
                 base: None,
                 except: except.clone(),
             });
             let later = include(input, &clause.scope);
-            if is_single && (is_target(test.kind) || test.kind == ValueType::Sql) {
+            if is_allow {
+                later.known.extend(versions(&clause.scope, known));
+            } else {
                 // The file describes its tools. For a remote one, that leaves out the paths under other names.
                 let is_described = |it: &&Skill| {
                     let has_base = it.paths.is_local || it.paths.portable_base.is_some();
@@ -113,8 +123,6 @@ impl Compiler<'_> {
                 };
                 let described = known.iter().filter(is_described);
                 later.known.extend(described.map(|it| it.key.to_string()));
-            } else {
-                later.known.extend(versions(&clause.scope, known));
             }
             later.from.insert(argument.pointer.clone());
             later.except = except;

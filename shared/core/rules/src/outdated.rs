@@ -13,7 +13,7 @@ use serde_json::Value;
 use skills::entry_point::is_reserved;
 
 use crate::{
-    arguments::Argument,
+    arguments::{Argument, nested_pointer},
     later::{condition_by_kind, is_misspelled},
     ownership::{ConsoleRules, Declared, ProjectParts},
     scope::{add_installed, split},
@@ -40,7 +40,7 @@ struct Entry<'a> {
 /// Describes each rule or budget of a bundle that restricts the tool `key`, but cannot match these actions.
 pub fn restrictions(bundle: &Bundle, key: &str, actions: &Actions<'_>) -> Vec<String> {
     let written = written(bundle);
-    let found = entries(&written).flat_map(|it| it.outdated(key, actions));
+    let found = entries(&written).flat_map(|it| it.of_server(bundle, key, actions));
     found.filter(|it| it.is_escaped).map(|it| it.text).collect()
 }
 
@@ -64,10 +64,17 @@ pub fn of_installed(bundle: &Bundle, installed: &[ActionSummary]) -> Vec<Outdate
     let mut found = Vec::new();
     for entry in entries(&written) {
         let servers: BTreeSet<_> = entry.patterns.iter().map(|it| split(it).0).collect();
-        for server in servers.into_iter().filter(|it| !is_reserved(it)) {
-            match by_name.get(server) {
-                None if pinned.contains_key(server) => {}
-                actions => found.extend(entry.outdated(server, actions.map_or(&[], Vec::as_slice))),
+        let missing = servers.into_iter().filter(|it| {
+            !is_reserved(it) && !by_name.contains_key(it) && !pinned.contains_key(*it)
+        });
+        found.extend(missing.flat_map(|it| entry.outdated(it, &[])));
+        for (server, actions) in &by_name {
+            let own = entry.of_server(bundle, server, actions);
+            // It comes first, and stands for all others.
+            let covers_all = *server == ALL_TOOLS && !own.is_empty();
+            found.extend(own);
+            if covers_all {
+                break;
             }
         }
     }
@@ -98,6 +105,47 @@ fn entries(written: &Declared) -> impl Iterator<Item = Entry<'_>> {
 }
 
 impl Entry<'_> {
+    fn of_server(&self, bundle: &Bundle, server: &str, actions: &Actions<'_>) -> Vec<Outdated> {
+        let found = self.outdated(server, actions);
+        if found.is_empty() {
+            return Vec::from_iter(self.lost_argument(bundle, server, actions));
+        }
+        found
+    }
+
+    /// Finds an action that had an argument when the rule was compiled. The rule may still work for other actions.
+    fn lost_argument(
+        &self,
+        bundle: &Bundle,
+        server: &str,
+        actions: &Actions<'_>,
+    ) -> Option<Outdated> {
+        let rule = self
+            .rule
+            .filter(|it| it.allow.is_none() && condition_by_kind(it).is_none())?;
+        let is_named = |action: &str| {
+            let mut patterns = self.patterns.iter().map(|it| split(it));
+            patterns.any(|it| [server, ALL_TOOLS].contains(&it.0) && matches_pattern(it.1, action))
+        };
+        let mut named = actions.iter().filter(|it| is_named(it.0));
+        named.find_map(|(action, schema)| {
+            let tool = format!("{server}/{action}");
+            let pointers = bundle.visible.values().filter_map(|it| it.from.get(&tool));
+            let compiled: BTreeSet<_> = pointers.flatten().map(|it| it.replace("/*", "")).collect();
+            let mut names = rule.when.iter().filter(|it| !it.1.is_free()).map(|it| it.0);
+            let lost = names.find(|it| {
+                compiled.contains(&nested_pointer(it)) && Argument::find(schema, it).is_none()
+            })?;
+            Some(Outdated {
+                text: format!(
+                    "{} is outdated, because `{tool}` has no argument `{lost}`",
+                    self.label
+                ),
+                is_escaped: true,
+            })
+        })
+    }
+
     /// Checks the patterns for one server, or those for `*`.
     fn outdated(&self, server: &str, actions: &Actions<'_>) -> Vec<Outdated> {
         let is_restriction = self.rule.is_none_or(|rule| {

@@ -40,6 +40,7 @@ pub(crate) struct ProjectParts {
     pub tools: Map<String, Value>,
     generated: BTreeSet<String>,
     written: BTreeSet<String>,
+    digest: Option<Digest>,
 }
 
 #[derive(Debug, Default, Deserialize)]
@@ -92,7 +93,15 @@ fn parse<T: DeserializeOwned + Default>(record: Option<&Map<String, Value>>) -> 
         .unwrap_or_default()
 }
 
-fn digest(bundle: &Value, pointers: &BTreeSet<String>) -> Digest {
+/// Returns whether something else has changed the parts of a bundle that a project file manages.
+pub fn is_project_overridden(bundle: &Bundle) -> bool {
+    let project = ProjectParts::of(bundle);
+    let actual = || digest(&json!(bundle), &(&project.generated | &project.written));
+    project.digest.is_some_and(|it| it != actual())
+}
+
+/// Identifies the values at these pointers.
+pub fn digest(bundle: &Value, pointers: &BTreeSet<String>) -> Digest {
     let values: Vec<_> = pointers.iter().map(|at| bundle.pointer(at)).collect();
     facts_digest(&values)
 }

@@ -79,6 +79,7 @@ impl Compiler<'_> {
         let problem = |message: String| origin.problem(message);
         let quota = Quota::parse(&budget.limit.to_string()).map_err(problem)?;
         let scopes = Scope::resolve_all(&budget.tools, self.context.skills).map_err(problem)?;
+        self.compiled.names_any_server |= scopes.iter().any(Scope::is_for_any_skill);
         let mut of: BTreeSet<String> = scopes
             .iter()
             .flat_map(|it| it.bundle_entries(self.context.skills))
@@ -190,6 +191,9 @@ impl Clause<'_> {
     fn policy(&self) -> Policy {
         let number = self.index + 1;
         let reason = match &self.rule.reason {
+            _ if self.is_for_later_tools && self.rule.limit.is_some() => format!(
+                "rule {number} has a limit, which covers this new tool once the rules are applied or saved again"
+            ),
             Some(reason) => format!(
                 "rule {number}: {}",
                 reason.split_whitespace().collect::<Vec<_>>().join(" ")

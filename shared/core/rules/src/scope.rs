@@ -134,9 +134,13 @@ impl Scope {
         Ok(scopes)
     }
 
+    pub(crate) const fn is_for_any_skill(&self) -> bool {
+        matches!(self, Self::AnySkill(_))
+    }
+
     /// Returns whether it is a pattern for any skill that no known action matches.
     pub(crate) fn awaits_tools(&self, skills: &[Skill]) -> bool {
-        matches!(self, Self::AnySkill(_)) && self.actions(skills).next().is_none()
+        self.is_for_any_skill() && self.actions(skills).next().is_none()
     }
 
     /// Replaces a scope for any skill with the skills that are known now.

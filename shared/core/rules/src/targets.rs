@@ -71,6 +71,11 @@ impl Action {
 
     /// Returns the other targets of that argument's kind.
     pub(crate) fn same_kind(&self, pointer: &str, kind: ValueType) -> BTreeSet<String> {
+        if kind == ValueType::Sql {
+            let mut others = self.sql_arguments();
+            others.remove(pointer);
+            return others;
+        }
         let Some(own) = self.target_kind(pointer, kind) else {
             return BTreeSet::new();
         };

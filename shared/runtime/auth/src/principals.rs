@@ -34,7 +34,7 @@ use std::{
     collections::BTreeSet,
     path::{Path, PathBuf},
     sync::Arc,
-    time::Duration,
+    time::{Duration, UNIX_EPOCH},
 };
 
 use anyhow::Context as _;
@@ -343,14 +343,25 @@ impl Principals {
     }
 
     /// Reloads the principals and the identity providers if their files have changed. Returns the version of the former.
-    pub fn check_files(&self) -> Option<FileVersion> {
+    pub fn check_files(&self) -> FileVersion {
         if let Some(providers) = &self.providers {
             providers.check_file();
         }
-        Some(FileVersion {
-            path: self.path.as_ref()?.display().to_string(),
+        FileVersion {
+            path: self.path.as_ref().map(|it| it.display().to_string()),
             fingerprint: self.latest_file().fingerprint.clone(),
-        })
+        }
+    }
+
+    /// Returns whether the file has not been written since `time`.
+    pub fn is_file_older_than(&self, time: Timestamp) -> bool {
+        let modified = self
+            .path
+            .as_ref()
+            .and_then(|it| it.metadata().ok()?.modified().ok());
+        let age = modified.and_then(|it| it.duration_since(UNIX_EPOCH).ok());
+        let millis = age.and_then(|it| it.as_millis().try_into().ok());
+        millis.is_some_and(|it| Timestamp::from_millis(it) < time)
     }
 
     /// Returns the actor for a request that `principal` makes on behalf of the principal `named`.

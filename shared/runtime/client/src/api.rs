@@ -94,6 +94,20 @@ impl TokenClient {
         principal.map_err(|error| invalid_response(&url, error))
     }
 
+    /// Checks that the API responds. It needs no token.
+    pub async fn probe(&self) -> Result<(), Failure> {
+        let url = format!("{}/v1/me", self.queries_url);
+        let request = self.http.get(&url).timeout(REQUEST_TIMEOUT);
+        match self
+            .with_credentials(header::HeaderMap::new())
+            .send(&url, request)
+            .await
+        {
+            Err(failure) if !matches!(failure.status(), Some(401 | 429)) => Err(failure),
+            Ok(_) | Err(_) => Ok(()),
+        }
+    }
+
     /// Requests the path of a link that signs a browser in with the token, once.
     pub async fn sign_in_link(&self) -> Result<String, Failure> {
         let url = format!("{}{SIGN_IN_LINKS}", self.commands_url);

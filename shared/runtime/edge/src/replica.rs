@@ -1,9 +1,10 @@
 //! Reports a replica to the projectors, so that `doctor` can compare all replicas.
 
-use std::{fs, sync::Arc, time::Duration};
+use std::{collections::BTreeMap, env, fs, sync::Arc, time::Duration};
 
 use auth::{seal::Seal, watched::invalid_files};
 use contracts::{
+    canonical::Digest,
     facts::facts_digest,
     ids::WorkspaceId,
     operations::health::ReplicaStatus,
@@ -34,7 +35,29 @@ pub fn describe(service: &str, session_key: Option<&Seal>) -> ReplicaStatus {
         backup: None,
         principals_file: None,
         invalid_files: None,
+        settings: None,
+        api_failure: None,
     }
+}
+
+/// Identifies the value of a setting without disclosing it.
+pub fn fingerprint(value: Option<impl AsRef<[u8]>>) -> String {
+    let digest = value.map(|it| Digest::of(it.as_ref()).to_string());
+    format!("{:.8}", digest.unwrap_or_default())
+}
+
+/// Returns the fingerprint of each of these variables, or of the file that it names.
+pub fn settings(variables: &[&str]) -> BTreeMap<String, String> {
+    let value = |name: &str| {
+        let value = env::var(name).ok().filter(|it| !it.is_empty())?;
+        if name.ends_with("_FILE") {
+            return fs::read(value).ok();
+        }
+        Some(value.into_bytes())
+    };
+    let all = variables.iter();
+    all.map(|it| ((*it).to_owned(), fingerprint(value(it))))
+        .collect()
 }
 
 /// Adds the files that this process has failed to reload.
@@ -51,7 +74,10 @@ pub async fn report(host: Arc<Host>, status: impl Fn() -> ReplicaStatus) {
     let mut due = Instant::now();
     while !host.shutdown.is_cancelled() {
         let status = with_invalid_files(status());
-        let files = Some((status.principals_file.clone(), status.invalid_files.clone()));
+        let files = Some(ReplicaStatus {
+            backup: None,
+            ..status.clone()
+        });
         if files != reported || Instant::now() >= due {
             send(&host, &WorkspaceId::global(), Some(&status)).await;
             reported = files;

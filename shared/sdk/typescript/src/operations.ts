@@ -2535,11 +2535,14 @@ export interface ToolStatus {
 export interface FileVersion {
   /** A short fingerprint of the content. Omitted if the file is missing or blank. */
   fingerprint?: string;
-  path: string;
+  /** Omitted if the replica was given no file. */
+  path?: string;
 }
 
 /** What one replica of a service reports about itself. */
 export interface ReplicaStatus {
+  /** Why a gateway cannot reach the API. */
+  apiFailure?: string;
   /** Set only for a projector. */
   backup?: BackupReport;
   /** A fingerprint of the secrets of each running channel. It is keyed with the session key. */
@@ -2562,11 +2565,16 @@ export interface ReplicaStatus {
    * this workspace's project.
    */
   missingDestinations?: Record<string, string>;
-  /** Set only for intake and a projector, if they were given a principals file. */
+  /** Set only for intake and a projector. */
   principalsFile?: FileVersion;
   service: string;
   /** A short fingerprint of each session key, starting with the one that encrypts. The notifier has none. */
   sessionKeys: string[];
+  /**
+   * A short fingerprint of each setting that all replicas of this service should share, by the name of its variable. It
+   * is empty if the setting is absent.
+   */
+  settings?: Record<string, string>;
 }
 
 /** What a runner reports about itself. */

@@ -107,7 +107,7 @@ impl AppliedNotifications {
     async fn report(&self, state: &State) {
         let status = ReplicaStatus {
             missing_destinations: Some(state.reasons()),
-            ..replica::describe(self.host.service.as_str(), None)
+            ..notifier::describe_replica()
         };
         let status = replica::with_invalid_files(status);
         replica::send(&self.host, self.workspace(), Some(&status)).await;

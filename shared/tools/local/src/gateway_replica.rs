@@ -20,7 +20,7 @@ use mcp::{authorization::Authorization, http::McpEndpoint};
 use shared_state::{Scope, Store};
 use terminal::screen::Screen;
 use tokio::{
-    sync::{mpsc, oneshot},
+    sync::{mpsc, oneshot, watch},
     time::timeout,
 };
 use tokio_util::sync::CancellationToken;
@@ -81,6 +81,8 @@ pub struct Replica {
     follower: Follower,
     /// Absent if the broker user may not report it.
     status: Option<ReplicaStatus>,
+    /// Why the API is unreachable, if something checks that.
+    pub api_failure: watch::Sender<Option<String>>,
     requests: mpsc::Receiver<CatchUp>,
 }
 
@@ -126,7 +128,9 @@ impl Replica {
             Storage::Directory(path) => (Store::in_directory(path, key.clone()), User::Worker),
         };
         let is_shared = user == User::Gateway;
-        let status = edge::replica::describe(GATEWAY, Some(&key.shared()));
+        let mut status = edge::replica::describe(GATEWAY, Some(&key.shared()));
+        let origin = edge::replica::fingerprint(Some(url.trim_end_matches('/')));
+        status.settings = Some([(edge::config::names::CONSOLE_URL.to_owned(), origin)].into());
         let links = SignInLinks::new(store.clone(), api.clone());
         let connections = connections.map(|it| {
             tokio::spawn(rotate(it.store.clone()));
@@ -168,6 +172,7 @@ impl Replica {
             channels,
             follower,
             status: is_shared.then_some(status),
+            api_failure: watch::Sender::new(None),
             requests,
         })
     }
@@ -196,6 +201,7 @@ impl Replica {
 
     async fn follow(&mut self) {
         let mut waiting: Vec<CatchUp> = Vec::new();
+        let mut api_failure = self.api_failure.subscribe();
         loop {
             self.check_key();
             let follower = &self.follower;
@@ -213,6 +219,7 @@ impl Replica {
             tokio::select! {
                 response = self.follower.check_in(status) => self.follower.receive(response).await,
                 () = files_changed(self.channels.as_ref()) => {}
+                _ = api_failure.changed() => {}
                 Some(request) = self.requests.recv() => waiting.push(request),
             }
         }
@@ -255,6 +262,7 @@ impl Replica {
                 .connections
                 .as_ref()
                 .map_or(Some(Vec::new()), |it| it.key_fingerprints()),
+            api_failure: self.api_failure.borrow().clone(),
             ..edge::replica::with_invalid_files(self.status.clone()?)
         })
     }

@@ -1,11 +1,16 @@
 //! The gateway as a process behind an ingress.
 
-use std::{net::SocketAddr, path::PathBuf, sync::Arc};
+use std::{net::SocketAddr, path::PathBuf, sync::Arc, time::Duration};
 
 use anyhow::Context as _;
 use axum::{Json, Router, extract::State, http::StatusCode, routing::get};
 use bridge::{connected::Connections, store::KeyFile};
-use client::{api::Api, context::Context, failure::Failure};
+use client::{
+    api::{Api, TokenClient},
+    context::Context,
+    failure::Failure,
+};
+use contracts::runner::CHECK_IN_INTERVAL;
 use edge::{
     http::{
         mcp::address::Address,
@@ -19,7 +24,7 @@ use project::PRIVATE_DIRECTORY;
 use serde_json::{Value, json};
 use shared_state::Store;
 use terminal::screen::Screen;
-use tokio::net::TcpListener;
+use tokio::{net::TcpListener, sync::watch, time::sleep};
 use tokio_util::sync::CancellationToken;
 
 use crate::{
@@ -27,6 +32,10 @@ use crate::{
     gateway_replica::{self, ProjectFiles, Replica, Storage},
     worker_login::WorkerLogin,
 };
+
+/// A restart of the API, or of the ingress, causes fewer consecutive failures than this.
+const API_FAILURES_MIN: u64 = 5;
+const API_RETRY_DELAY: Duration = Duration::from_secs(1);
 
 pub struct Settings {
     pub listen: SocketAddr,
@@ -84,7 +93,7 @@ pub async fn run(
         key,
         worker,
         store: Storage::Broker,
-        api,
+        api: api.clone(),
         address,
         url: settings.url.clone(),
         context: settings.context.clone(),
@@ -96,6 +105,8 @@ pub async fn run(
         tracing::warn!("sign-ins, channels and connections do not work yet, because {error}");
     }
     let routes = replica.routes(stop.clone()).merge(probes(&replica));
+    let probing = probe_api(api, replica.api_failure.clone());
+    tokio::spawn(stop.clone().run_until_cancelled_owned(probing));
     let handle = replica.handle.clone();
     let has_drained = CancellationToken::new();
     let serving = async {
@@ -124,8 +135,31 @@ async fn listen(settings: &Settings) -> Result<TcpListener, Failure> {
     Ok(listener)
 }
 
+/// Reports an API that stays unreachable. Only a request shows that, and an idle gateway makes no other.
+async fn probe_api(api: TokenClient, report: watch::Sender<Option<String>>) {
+    let mut failures = 0;
+    loop {
+        let failure = api.probe().await.err().map(|it| it.chain());
+        failures = if failure.is_some() { failures + 1 } else { 0 };
+        let failure = failure.filter(|_failure| failures >= API_FAILURES_MIN);
+        if failure.is_some() != report.borrow().is_some() {
+            if let Some(reason) = &failure {
+                tracing::error!(reason, "the gateway cannot reach the API");
+            }
+            report.send_replace(failure);
+        }
+        sleep(if failures == 0 {
+            CHECK_IN_INTERVAL
+        } else {
+            API_RETRY_DELAY
+        })
+        .await;
+    }
+}
+
 #[derive(Clone)]
 struct Readiness {
+    api_failure: watch::Receiver<Option<String>>,
     store: Store,
     oauth: Arc<oauth::Server>,
 }
@@ -136,6 +170,7 @@ fn probes(replica: &Replica) -> Router {
         .route("/healthz", get(alive))
         .route("/readyz", get(ready))
         .with_state(Readiness {
+            api_failure: replica.api_failure.subscribe(),
             store: replica.store.clone(),
             oauth: Arc::clone(&replica.oauth),
         })
@@ -148,6 +183,9 @@ async fn ready(State(checks): State<Readiness>) -> (StatusCode, Json<Value>) {
     }
     if let Err(reason) = checks.oauth.check_key() {
         reasons.insert("sessionKey".to_owned(), reason.into());
+    }
+    if let Some(reason) = checks.api_failure.borrow().clone() {
+        reasons.insert("api".to_owned(), reason.into());
     }
     if reasons.is_empty() {
         return (StatusCode::OK, Json(json!({ "status": "ready" })));

@@ -4,11 +4,12 @@
 //! removed goes first, and the policy is active before a new tool is, so no call is ever decided by the wrong rules.
 //!
 //! * [`work`]: what the workspace lacks; `grants`: whether the caller may do all of that
-//! * `schedules`: who owns each schedule
+//! * `schedules`: who owns each schedule; `leftovers`: what happens if two runs overlap
 
 mod destinations;
 mod grants;
 mod installations;
+mod leftovers;
 mod schedules;
 pub mod work;
 
@@ -18,7 +19,10 @@ use client::{api::Api, calls, failure::Failure};
 use contracts::{
     ids::PrincipalId,
     manifest::SkillManifest,
-    operations::principal::{AddInput, ChangeInput, PrincipalSummary, TokenOutput},
+    operations::{
+        principal::{AddInput, ChangeInput, PrincipalSummary, TokenOutput},
+        schedule::CreateInput,
+    },
     position::Positions,
     principal::PrincipalSource,
     problem::Code,
@@ -86,17 +90,29 @@ impl<H: Host> Applier<'_, H> {
             self.withdraw_lowerings(&lowered).await;
             return Err(failure);
         }
+        self.remove_late_additions().await?;
+        let added = self.add(&work, &installations, &schedules).await;
+        self.require_active().await?;
+        added
+    }
+
+    async fn add(
+        &mut self,
+        work: &Work<'_>,
+        installations: &[SkillManifest],
+        schedules: &[CreateInput],
+    ) -> Result<(), Failure> {
         for manifest in installations {
-            self.install(&manifest).await?;
+            self.install(manifest).await?;
         }
-        self.disable_other_versions(&work).await?;
+        self.disable_other_versions(work).await?;
         self.cancel_stranded().await?;
         self.set_principals().await?;
         self.change_roles(Direction::Add).await?;
         if self.changes_access() {
             calls::wait_for_principals().await;
         }
-        self.set_schedules(&work, &schedules).await?;
+        self.set_schedules(work, schedules).await?;
         self.refresh_destinations().await;
         Ok(())
     }
@@ -277,6 +293,7 @@ impl<H: Host> Applier<'_, H> {
                     let output: TokenOutput =
                         self.admin.call(OperationName::PrincipalAdd, &input).await?;
                     self.host.save_token(id, Some(&output.token))?;
+                    self.advance(output.position);
                 }
                 Some(existing) if account.differs_from(existing) => {
                     let input = json!({ "principalId": id, "roles": account.roles, "grants": grants, "basedOn": existing.version });

@@ -8,7 +8,7 @@ mod tools;
 
 use contracts::{operations::policy::MESSAGE_CHARS_MAX, truncate};
 use policy::exemptions::is_on_trial;
-use rules::{report::Subject, settings::settings};
+use rules::{ownership::is_project_overridden, report::Subject, settings::settings};
 use serde::Serialize;
 
 pub(crate) use self::tools::stranded;
@@ -142,6 +142,10 @@ pub(crate) fn all(
                 .into_iter()
                 .map(Change::confirmed),
         );
+    }
+    if is_project_overridden(old) {
+        let text = "~ the file's part of the policy: it was edited in the workspace";
+        changes.push(Change::listed(text.to_owned()));
     }
     if changes.is_empty() {
         changes.push(Change::listed("~ the generated policy".to_owned()));

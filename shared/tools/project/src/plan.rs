@@ -50,6 +50,8 @@ pub struct Plan {
     pub warnings: Vec<String>,
     /// The earlier rules that a stricter edit leaves without effect. They are among the warnings.
     pub ineffective: Vec<Problem>,
+    /// Whether the file's rules or budgets also apply to the tools that it does not list.
+    pub names_any_server: bool,
 }
 
 impl Plan {
@@ -117,6 +119,7 @@ impl Plan {
                 .collect(),
             rows: report.rows,
             ineffective: Vec::new(),
+            names_any_server: compiled.names_any_server,
             changes: Vec::new(),
             bundle: bundle.clone(),
             tools,
@@ -418,6 +421,8 @@ fn merge(
         bundle.places = places::here(project, &bundle);
     }
     admit_approvers(&mut bundle, &project.file.rules);
+    let managed = &record.generated | &record.written;
+    record.digest = Some(rules::ownership::digest(&json!(bundle), &managed));
     bundle.project = record.to_fields();
     Ok(bundle)
 }

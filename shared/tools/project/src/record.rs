@@ -33,6 +33,9 @@ pub struct Record {
     pub generated: BTreeSet<String>,
     /// The JSON pointers to the parts that come from the Cedar directory.
     pub written: BTreeSet<String>,
+    /// Identifies the values of both kinds of parts. Releases before 0.4.0 did not record it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub digest: Option<Digest>,
     /// See [`People::added_roles`](crate::people::People::added_roles).
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub added_roles: BTreeMap<PrincipalId, BTreeSet<contracts::registry::Role>>,

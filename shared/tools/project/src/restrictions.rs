@@ -30,11 +30,12 @@ use rules::{
     compile::Compiled,
     people::roles_of,
     report::is_protection,
-    scope::{Scope, Skill},
+    scope::{Scope, Skill, split},
 };
 use serde_json::json;
 
 use crate::{
+    file::ProjectFile,
     loaded::Project,
     people::{People, SUSPENDED_GRANT},
     places,
@@ -129,6 +130,7 @@ pub fn bundle(project: &Project, workspace: &Workspace) -> Option<Bundle> {
     let edited: Bundle =
         serde_json::from_value(with_generated(project, &compiled, &bundle, &earlier)).ok()?;
     let load = |it| Engine::load(&places::assumed(project, it)).ok();
+    let is_certain = is_certain || restricts_later_tools(&earlier.declared, &project.file);
     if is_certain || is_stricter(&load(&edited)?, &load(&bundle)?, workspace) {
         let mut pending = without_conflicts(edited, &bundle);
         pending.source = Some(project.source.digest());
@@ -291,7 +293,7 @@ fn compile(project: &Project, workspace: &Workspace, earlier: &Record) -> Option
 /// Removes the tools that only an `unlisted` server could have. A rule without any tool keeps its position.
 fn remove_unlisted(rule: &mut Rule, unlisted: &[&str], skills: &[Skill]) {
     let is_kept = |pattern: &&String| {
-        !unlisted.contains(&rules::scope::split(pattern).0)
+        !unlisted.contains(&split(pattern).0)
             || Scope::resolve_all(&Several::one((*pattern).clone()), skills).is_ok()
     };
     for patterns in [&mut rule.allow, &mut rule.ask, &mut rule.deny]
@@ -303,6 +305,29 @@ fn remove_unlisted(rule: &mut Rule, unlisted: &[&str], skills: &[Skill]) {
             None => rule.amount = Some(Text::String(String::new())),
         }
     }
+}
+
+/// Returns whether an edit may be stricter for a tool that is not installed yet, which no sample of calls covers.
+fn restricts_later_tools(old: &ProjectFile, new: &ProjectFile) -> bool {
+    let is_open = |patterns: &Several<String>| patterns.iter().any(|it| split(it).0 == ALL_TOOLS);
+    let open_rules = |file: &ProjectFile| -> Vec<Rule> {
+        let all = file.rules.iter().cloned();
+        all.filter(|rule| rule.decision().is_some_and(|it| is_open(it.1)))
+            .collect()
+    };
+    let [before, after] = [old, new].map(open_rules);
+    let is_plain_allow = |it: &&Rule| it.allow.is_some() && it.limit.is_none();
+    // It is not stricter if it only adds such rules, or removes restrictions.
+    let mut remaining = before.iter();
+    let mut kept = after
+        .iter()
+        .filter(|it| before.contains(it) || !is_plain_allow(it));
+    let keeps_order = kept.all(|rule| remaining.any(|it| it == rule));
+    let mut allows = before.iter().filter(|it| it.allow.is_some());
+    let mut budgets = new.budgets.iter().filter(|it| is_open(&it.1.tools));
+    !keeps_order
+        || allows.any(|it| !after.contains(it))
+        || budgets.any(|(name, it)| old.budgets.get(name) != Some(it))
 }
 
 /// Returns whether `new` may treat some call to an installed tool more strictly.

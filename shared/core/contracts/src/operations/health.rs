@@ -82,16 +82,22 @@ message! {
         credential_keys: Vec<String>,
         /// Set only for a projector.
         backup: BackupReport,
-        /// Set only for intake and a projector, if they were given a principals file.
+        /// Set only for intake and a projector.
         principals_file: FileVersion,
         /// The configuration files that this replica cannot reload. It uses their previous versions, but would not start again.
         invalid_files: Vec<String>,
+        /// A short fingerprint of each setting that all replicas of this service should share, by the name of its variable.
+        /// It is empty if the setting is absent.
+        settings: BTreeMap<String, String>,
+        /// Why a gateway cannot reach the API.
+        api_failure: String,
     }
 
     /// The version of a file that a replica uses.
     output FileVersion {
-        path: String,
     }, optional {
+        /// Omitted if the replica was given no file.
+        path: String,
         /// A short fingerprint of the content. Omitted if the file is missing or blank.
         fingerprint: String,
     }

@@ -124,7 +124,9 @@ impl Search {
             }
             ValueType::Account => meaning == Meaning::Account || is_iban(&normalize_account(text)),
             // A relative path is assumed to name one of the tool's own files.
-            ValueType::Path if meaning == Meaning::Path => text.starts_with(['/', '~']),
+            ValueType::Path if meaning == Meaning::Path => {
+                text.starts_with(['/', '~']) || text.to_ascii_lowercase().starts_with("file:")
+            }
             ValueType::Path => paths::argument::normalize(text, None).is_ok(),
             // Many tools have a `query` that is a search term.
             ValueType::Sql => is_sql(name, "") || (is_sql(name, "SQL") && sql::is_statement(text)),

@@ -2490,12 +2490,15 @@ class FileVersion(TypedDict):
 
     # A short fingerprint of the content. Omitted if the file is missing or blank.
     fingerprint: NotRequired[str]
-    path: str
+    # Omitted if the replica was given no file.
+    path: NotRequired[str]
 
 
 class ReplicaStatus(TypedDict):
     """What one replica of a service reports about itself."""
 
+    # Why a gateway cannot reach the API.
+    apiFailure: NotRequired[str]
     # Set only for a projector.
     backup: NotRequired[BackupReport]
     # A fingerprint of the secrets of each running channel. It is keyed with the session key.
@@ -2512,11 +2515,14 @@ class ReplicaStatus(TypedDict):
     # The applied destinations that this replica cannot use, with the reasons. Set only for a notifier that has a copy
     # of this workspace's project.
     missingDestinations: NotRequired[dict[str, str]]
-    # Set only for intake and a projector, if they were given a principals file.
+    # Set only for intake and a projector.
     principalsFile: NotRequired[FileVersion]
     service: str
     # A short fingerprint of each session key, starting with the one that encrypts. The notifier has none.
     sessionKeys: list[str]
+    # A short fingerprint of each setting that all replicas of this service should share, by the name of its variable.
+    # It is empty if the setting is absent.
+    settings: NotRequired[dict[str, str]]
 
 
 class RunnerStatus(TypedDict):

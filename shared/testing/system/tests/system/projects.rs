@@ -1,6 +1,7 @@
 //! A project file on a running control plane. `project_story.py` checks it with real MCP servers.
 
 mod invitations;
+mod overlaps;
 mod recovery;
 mod remote;
 mod removals;

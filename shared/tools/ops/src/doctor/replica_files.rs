@@ -1,8 +1,10 @@
-//! Reports the configuration files that a replica cannot reload, and replicas with different principals files.
+//! Reports the replicas whose configuration is invalid, or differs from that of the others.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use contracts::{operations::health::ReplicaStatus, wording::sanitize_text};
+
+use edge::config::names;
 
 use super::finding::Finding;
 
@@ -23,7 +25,59 @@ pub fn findings(replicas: &[ReplicaStatus]) -> Vec<Finding> {
         Finding::problem(sanitize_text(&text), advice)
     };
     let invalid = invalid.into_iter().map(describe);
-    invalid.chain(compare_principals(replicas)).collect()
+    invalid
+        .chain(compare_principals(replicas))
+        .chain(compare_settings(replicas))
+        .chain(replicas.iter().filter_map(api_failure))
+        .collect()
+}
+
+fn api_failure(replica: &ReplicaStatus) -> Option<Finding> {
+    let text = format!(
+        "the {} on {} cannot reach the API, so MCP clients and channels fail there: {}",
+        replica.service,
+        replica.host,
+        replica.api_failure.as_ref()?
+    );
+    let advice = "check its `CONTROL_PLANE_API_URL`, and that it trusts the certificate there";
+    Some(Finding::problem(sanitize_text(&text), advice))
+}
+
+fn compare_settings(replicas: &[ReplicaStatus]) -> Vec<Finding> {
+    let mut settings = BTreeMap::<_, BTreeMap<_, Vec<_>>>::new();
+    for replica in replicas {
+        for (name, fingerprint) in replica.settings.iter().flatten() {
+            let values = settings.entry((&replica.service, name)).or_default();
+            values
+                .entry(fingerprint)
+                .or_default()
+                .push(replica.host.as_str());
+        }
+    }
+    let describe = |((service, name), values): ((_, &String), BTreeMap<&String, Vec<_>>)| {
+        let values = values.into_iter().map(|(fingerprint, hosts)| {
+            let value = if fingerprint.is_empty() {
+                "none"
+            } else {
+                "a version"
+            };
+            format!("{value} on {}", hosts.join(" and "))
+        });
+        let values: Vec<_> = values.collect();
+        let text = format!(
+            "the replicas of the {service} differ in `{name}`: there is {}",
+            values.join(", and ")
+        );
+        let advice = "give them the same one, or the result of a request depends on the replica";
+        // Other files can differ in the paths that they contain.
+        if name == names::CHECKPOINT_KEY_FILE {
+            Finding::problem(sanitize_text(&text), advice)
+        } else {
+            Finding::warning(sanitize_text(&text), advice)
+        }
+    };
+    let different = settings.into_iter().filter(|it| it.1.len() > 1);
+    different.map(describe).collect()
 }
 
 fn compare_principals(replicas: &[ReplicaStatus]) -> Option<Finding> {
@@ -36,13 +90,15 @@ fn compare_principals(replicas: &[ReplicaStatus]) -> Option<Finding> {
     }
     let mut versions = BTreeMap::<_, Vec<_>>::new();
     for ((host, path), fingerprint) in files {
-        let state = if fingerprint.is_none() {
-            ", which is missing or blank"
-        } else {
-            ""
+        let copy = match (path, fingerprint) {
+            (None, _) => format!(
+                "a replica on {host} that lacks `{}`",
+                names::PRINCIPALS_FILE
+            ),
+            (Some(path), None) => format!("`{path}` on {host}, which is missing or blank,"),
+            (Some(path), Some(_)) => format!("`{path}` on {host}"),
         };
-        let copies = versions.entry(fingerprint).or_default();
-        copies.push(format!("`{path}` on {host}{state}"));
+        versions.entry(fingerprint).or_default().push(copy);
     }
     let mut versions = versions.into_values().map(|it| it.join(" and "));
     let text = format!(
@@ -52,6 +108,6 @@ fn compare_principals(replicas: &[ReplicaStatus]) -> Option<Finding> {
     );
     Some(Finding::problem(
         sanitize_text(&text),
-        "give intake and the projector the same file on every host, because an intake that starts revokes the users that its copy lacks",
+        "give intake and the projector the same file on every host, because an intake that starts makes the log match its copy",
     ))
 }

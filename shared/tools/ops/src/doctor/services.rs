@@ -21,15 +21,27 @@ use super::{finding::Finding, replica_files};
 /// Longer than the API waits for the log.
 const TIMEOUT: Duration = Duration::from_secs(20);
 
+/// An ingress passes consecutive requests to different replicas.
+const ATTEMPTS_MAX: usize = 4;
+
 /// Fails if the API cannot read the log, in which case every other query would also fail, and slowly. Returns nothing if the
 /// caller may not ask.
 pub async fn findings(api: &Api) -> Result<Vec<Finding>, Finding> {
     let input = json!({});
-    let health = timeout(
-        TIMEOUT,
-        api.call::<GetOutput>(OperationName::HealthGet, &input),
-    );
-    let cause = match health.await {
+    let ask = || {
+        timeout(
+            TIMEOUT,
+            api.call::<GetOutput>(OperationName::HealthGet, &input),
+        )
+    };
+    let mut health = ask().await;
+    // If only one replica rejects the token, another one can say why.
+    for _ in 1..ATTEMPTS_MAX {
+        if matches!(&health, Ok(Err(failure)) if failure.status() == Some(401)) {
+            health = ask().await;
+        }
+    }
+    let cause = match health {
         Ok(Ok(health)) => {
             let replicas = health.replicas.as_deref().unwrap_or_default();
             // Its services have stopped on purpose, and must not be started.

@@ -45,5 +45,14 @@ pub fn outdated_rules(bundle: &Bundle, installed: &[ActionSummary]) -> Vec<Findi
         }
     };
     let outdated = rules::outdated::of_installed(bundle, installed);
-    outdated.into_iter().map(describe).collect()
+    let overridden = rules::ownership::is_project_overridden(bundle).then(|| {
+        Finding::problem(
+            "the project file's part of the policy was edited in the workspace, so its rules may not be in effect",
+            "see `controlplane policy list`, and apply the file again",
+        )
+    });
+    overridden
+        .into_iter()
+        .chain(outdated.into_iter().map(describe))
+        .collect()
 }

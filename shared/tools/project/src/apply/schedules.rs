@@ -8,7 +8,7 @@ use contracts::{
     problem::Code,
     registry::{Grant, OperationName, Role},
 };
-use serde_json::{Value, json};
+use serde_json::json;
 
 use super::{Applier, Host, work::Work};
 use crate::SCHEDULER;
@@ -91,14 +91,14 @@ impl<H: Host> Applier<'_, H> {
                 self.scheduler
             };
             // The server leaves an identical schedule unchanged.
-            match api.call::<Value>(OperationName::ScheduleCreate, input).await {
+            match self.send(api, OperationName::ScheduleCreate, &json!(input)).await {
                 Err(failure) if failure.has_code(Code::Erased) => self.host.warn(&format!(
                     "the schedule `{id}` was erased, and does not run: remove its entry, or rename it"
                 )),
                 Err(failure) if failure.has_code(Code::OwnerUnknown) && input.owner.is_some() => {
                     self.host.warn(&format!("the schedule `{id}` does not run, because its agent is revoked or may not make calls: set `agent` to another one"));
                 }
-                created => drop(created?),
+                created => created?,
             }
         }
         Ok(())

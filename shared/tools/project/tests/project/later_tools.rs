@@ -16,7 +16,17 @@ fn with_tool(files: &Files, key: &str) -> Project {
     let mut project = Project::load(&files.write("later/controlplane.yaml", text)).unwrap();
     let text = json!({ "type": "string" });
     let names = [
-        "to", "bcc", "body", "path", "output", "mode", "query", "address",
+        "to",
+        "bcc",
+        "body",
+        "path",
+        "output",
+        "mode",
+        "query",
+        "address",
+        "sql",
+        "setup_sql",
+        "file_path",
     ];
     let mut properties: Value = names.iter().map(|it| (*it, text.clone())).collect();
     properties["count"] = json!({ "type": "integer" });
@@ -291,6 +301,7 @@ budgets: { reads: { tools: files/read_*, limit: 5 per day } }";
         [
             "rule 1 is outdated, because `files/read` has no argument `mode`",
             "escaped: rule 2 is outdated, because `files/read` has no argument `mode`",
+            "escaped: rule 2 is outdated, because `mail/send` has no argument `mode`",
             "escaped: rule 3 is outdated, because `files` has no tool `write`",
             "escaped: rule 4 is outdated, because `*` has no argument `count`",
             "escaped: the budget `reads` is outdated, because `files` has no tool `read_*`",
@@ -437,5 +448,125 @@ fn a_lowered_budget_keeps_its_total_while_it_waits_although_a_tool_is_gone() {
         pending.limits.keys().eq(after.bundle.limits.keys()),
         "{:?}",
         pending.limits
+    );
+}
+
+#[test]
+fn a_limit_with_conditions_does_not_let_a_new_tool_run_uncounted() {
+    expect(
+        "rules: [{ allow: '*/sen*', when: { mode: add }, limit: 1 per day }]",
+        &[
+            ("shop/send", json!({ "mode": "add" }), Decision::Ask),
+            ("shop/send", json!({ "mode": "keep" }), Decision::Allow),
+        ],
+    );
+}
+
+#[test]
+fn a_restriction_with_several_conditions_keeps_searching_an_unlisted_tool() {
+    let call = |output, mode, expected| {
+        (
+            "mail/send",
+            json!({ "path": "/a", "output": output, "mode": mode }),
+            expected,
+        )
+    };
+    expect(
+        "rules: [{ deny: '*/sen*', when: { path: { under: /srv/payroll }, mode: add } }]",
+        &[
+            call("/srv/payroll/x", "add", Decision::Deny),
+            call("file:///srv/payroll/x", "keep", Decision::Allow),
+            call("/srv/open", "add", Decision::Allow),
+        ],
+    );
+    expect(
+        "rules: [{ deny: '*', when: { path: { under: /srv/payroll } } }]",
+        &[(
+            "shop/send",
+            json!({ "file_path": "file:///srv/payroll/x" }),
+            Decision::Deny,
+        )],
+    );
+}
+
+#[test]
+fn a_waiting_edit_restricts_later_tools() {
+    let files = Files::new();
+    let mut applied = workspace();
+    applied.bundle = files
+        .plan(
+            "rules: [{ deny: files/write }, { ask: '*/purge*' }]",
+            &applied,
+        )
+        .unwrap()
+        .bundle;
+    for (edit, is_stricter) in [
+        ("rules: [{ deny: files/write }, { deny: '*/purge*' }]", true),
+        (
+            "rules: [{ deny: '*/secret*' }, { deny: files/write }, { ask: '*/purge*' }]",
+            true,
+        ),
+        (
+            "rules: [{ ask: '*/purge*' }]\nbudgets: { all: { tools: '*/list*', limit: 1 per day } }",
+            true,
+        ),
+        ("rules: [{ ask: '*/purge*' }, { allow: '*/list*' }]", false),
+        ("rules: [{ deny: files/write }]", false),
+    ] {
+        let project = Project::load(&files.write("controlplane.yaml", edit)).unwrap();
+        let bundle = project::restrictions::bundle(&project, &applied).unwrap();
+        assert_eq!(bundle.pending.is_some(), is_stricter, "{edit}");
+    }
+}
+
+#[test]
+fn one_tool_that_loses_an_argument_outdates_a_rule_for_several() {
+    let text = "rules: [{ deny: '*', when: { mode: replace } }]";
+    let bundle = Files::new().plan(text, &workspace()).unwrap().bundle;
+    let renamed = json!({ "type": "object", "properties": { "kind": { "type": "string" } } });
+    let found = |key| rules::outdated::restrictions(&bundle, key, &[("send", &renamed)]);
+    assert_eq!(
+        found("mail"),
+        ["rule 1 is outdated, because `mail/send` has no argument `mode`"]
+    );
+    assert_eq!(found("shop"), [""; 0]);
+}
+
+#[test]
+fn a_rule_for_later_tools_behind_an_allow_is_a_warning() {
+    let text = "rules: [{ allow: '*', only: reads }, { deny: '*/list_secret*' }]";
+    let warnings = Files::new()
+        .plan(text, &workspace())
+        .unwrap()
+        .warnings
+        .join("\n");
+    assert!(
+        warnings.contains("rule 2: rule 1 can allow the same later tools"),
+        "{warnings}"
+    );
+}
+
+#[test]
+fn a_condition_on_sql_covers_a_second_statement() {
+    let mut workspace = workspace();
+    let text = json!({ "type": "string" });
+    for action in &mut workspace.actions {
+        action.input =
+            json!({ "type": "object", "properties": { "sql": text, "setup_sql": text } });
+    }
+    let call = |setup, expected| {
+        (
+            "mail/send",
+            json!({ "sql": "SELECT 1", "setup_sql": setup }),
+            expected,
+        )
+    };
+    expect_in(
+        &workspace,
+        "rules: [{ allow: mail/send, when: { sql: read } }, { deny: mail/send }]",
+        &[
+            call("SELECT 2", Decision::Allow),
+            call("DROP TABLE t", Decision::Deny),
+        ],
     );
 }

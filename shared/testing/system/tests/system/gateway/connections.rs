@@ -345,6 +345,15 @@ async fn a_file_can_name_a_connection_and_export_explains_what_it_omits() {
         .type_in(&check)
         .exits(0)
         .stdout_has("that it does not list");
+    fs::write(
+        path("rules.yaml"),
+        "rules: [{ deny: '*', when: { ntoe: a } }]",
+    )
+    .unwrap();
+    world
+        .type_in(&check)
+        .exits(1)
+        .stderr_has("did you mean `note`?");
 
     let disabled = world.ask(&["skill", "disable", "shop", "--reason", "leaked"]);
     world.ask(&[

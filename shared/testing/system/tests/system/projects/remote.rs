@@ -1,18 +1,13 @@
 //! `apply` on a control plane that runs elsewhere.
 
-use std::{
-    fs,
-    sync::{Arc, Mutex},
-};
+use std::fs;
 
-use axum::{Router, extract::Request, routing::any};
 use serde_json::json;
 use testkit::time::poll;
 
 use super::{Shop, call, requested_edit};
 use crate::{
     cli::{assert_contains, edit_json},
-    mock::ThreadServer,
     world::{World, directory, type_in},
 };
 
@@ -222,73 +217,6 @@ async fn apply_names_a_removed_person_who_keeps_access() {
     apply("people: {}")
         .exits(0)
         .stdout_has("`approver` keeps access");
-}
-
-#[tokio::test]
-async fn an_apply_that_loses_a_race_leaves_the_other_one_in_effect() {
-    lose_race("skill.list", "has changed since it was compared").await;
-    lose_race("policy.activate", "VERSION_CONFLICT").await;
-}
-
-/// Lets another `apply` finish just before this one's first request for `operation`.
-async fn lose_race(operation: &'static str, error: &str) {
-    let world = World::up().await;
-    let write = |name: &str, agents: &str, hour: u8| {
-        let file = world.scratch(name);
-        let schedule = format!("{{ cron: '0 {hour} 1 1 *', call: core.echo/echo, agent: bot }}");
-        fs::write(
-            &file,
-            format!("agents: [{agents}]\nschedules: {{ tick: {schedule} }}"),
-        )
-        .unwrap();
-        file
-    };
-    let applied = write("applied.yaml", "bot", 6);
-    world
-        .type_in(&["apply", "--project", &applied, "--yes"])
-        .exits(0);
-    let first = write("first.yaml", "bot", 7);
-    let second = write("second.yaml", "bot, second", 6);
-    let winner = second.clone();
-    let url = world.context_field("/url");
-    let context = world.path("context.json").display().to_string();
-    let other = Arc::new(Mutex::new(Some(second)));
-    let forward = move |request: Request| async move {
-        let (parts, body) = request.into_parts();
-        if parts.uri.path().ends_with(operation)
-            && let Some(file) = other.lock().unwrap().take()
-        {
-            type_in(&["apply", "--context", &context, "--project", &file, "--yes"]).exits(0);
-        }
-        let sent = client::api::client()
-            .unwrap()
-            .request(parts.method, format!("{url}{}", parts.uri));
-        let mut headers = parts.headers;
-        headers.remove("host");
-        let body = axum::body::to_bytes(body, usize::MAX).await.unwrap();
-        let response = sent.headers(headers).body(body).send().await.unwrap();
-        (
-            response.status(),
-            response.headers().clone(),
-            response.bytes().await.unwrap(),
-        )
-    };
-    let proxy = ThreadServer::start(Router::new().fallback(any(forward)));
-    let mut proxied = world.context();
-    proxied["url"] = json!(format!("http://{}", proxy.address));
-    let context = world.scratch("proxied.json");
-    fs::write(&context, proxied.to_string()).unwrap();
-    type_in(&["apply", "--context", &context, "--project", &first, "--yes"])
-        .exits(1)
-        .stderr_has(error)
-        .stderr_has("another `apply` has finished");
-    world.type_in(&["diff", "--project", &winner]).exits(0);
-    let users = world.ask(&["user", "list"]);
-    let mut users = users["items"].as_array().unwrap().iter();
-    assert_eq!(
-        users.find(|it| it["id"] == "second").unwrap()["roles"],
-        json!(["agent"])
-    );
 }
 
 #[tokio::test]

@@ -157,12 +157,13 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Needs no control plane, unless the file has errors. Its rules may then name tools from the console, as they can for `apply`.
+/// Needs no control plane. If there is one, rules can name the tools from its console, as they can for `apply`.
 async fn plan_elsewhere(project: &Project, global: &GlobalArgs) -> Result<Plan, Failure> {
-    let failure = match Plan::new(project, &new_workspace()) {
-        Ok(plan) => return Ok(plan),
-        Err(failure) => failure,
-    };
+    let alone = Plan::new(project, &new_workspace());
+    let has_only_patterns = |plan: &Plan| plan.names_any_server && plan.tools.is_empty();
+    if alone.as_ref().is_ok_and(|it| !has_only_patterns(it)) {
+        return alone;
+    }
     let fetch = async {
         let api = global.session("admin").ok()?.api;
         let actions = calls::all_items(&api, OperationName::ActionList, json!({}));
@@ -172,7 +173,7 @@ async fn plan_elsewhere(project: &Project, global: &GlobalArgs) -> Result<Plan, 
         ))
     };
     let Some((actions, id)) = fetch.await else {
-        return Err(failure);
+        return alone;
     };
     let workspace = Workspace {
         actions,
