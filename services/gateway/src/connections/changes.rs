@@ -47,6 +47,7 @@ impl Endpoint {
     pub(super) async fn add(
         &self,
         found: Discovered,
+        lowering_reason: Option<String>,
         caller: Caller,
     ) -> Result<Option<Positions>, Rejection> {
         let _lock = self.lock().await?;
@@ -58,11 +59,15 @@ impl Endpoint {
         let mut result = Ok(());
         for (index, manifest) in missing.iter().enumerate() {
             let manifest = signer.sign(manifest)?;
-            let input = json!({
+            let mut input = json!({
                 "skillKey": manifest.skill.key, "version": manifest.skill.version,
                 "artifactDigest": manifest.artifact.digest, "manifest": manifest,
             });
-            match caller.command(OperationName::SkillInstall, &input).await {
+            if let Some((fields, reason)) = input.as_object_mut().zip(lowering_reason.as_ref()) {
+                fields.insert("loweringReason".to_owned(), json!(reason));
+            }
+            let installed = caller.command(OperationName::SkillInstall, &input).await;
+            match installed.map_err(explain_lowering) {
                 Ok(reached) => position = reached,
                 Err(failure) if index == 0 => return Err(failure.into()),
                 // The earlier parts of a large API are installed, so they must be served and be removable.
@@ -184,6 +189,22 @@ impl Endpoint {
             .await
             .map_err(busy)??)
     }
+}
+
+/// The verifier's advice needs the signed manifest, which only the gateway has.
+fn explain_lowering(mut failure: Failure) -> Failure {
+    if let Failure::Rejected(rejection) = &mut failure {
+        let messages = rejection.findings.iter_mut().map(|it| &mut it.message);
+        for text in messages.chain([&mut rejection.detail]) {
+            *text = text
+                .replace(
+                    "running `skill install --lower <reason>` with the same signed manifest",
+                    "connecting the same tools, with a reason",
+                )
+                .replace("with `skill install --lower <reason>`", "with a reason");
+        }
+    }
+    failure
 }
 
 async fn cancel_stranded(caller: &Caller, skills: &[SkillKey]) -> Result<(), Failure> {

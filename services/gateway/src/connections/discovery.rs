@@ -57,6 +57,8 @@ pub struct Connection {
     document_url: Option<String>,
     /// The digest of the preview that the administrator has seen.
     pub reviewed: Option<Digest>,
+    /// Why the tools may have a lower effect or risk than an earlier version.
+    pub lowering_reason: Option<String>,
 }
 
 pub struct Discovered {

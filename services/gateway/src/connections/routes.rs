@@ -134,7 +134,8 @@ async fn add(host: Host, request: Request) -> Response {
         let message = "the server's tools have changed since the preview: review them again";
         return Err(invalid("reviewed", message).into());
     }
-    complete(async move { endpoint.add(found, caller).await }).await
+    let reason = connection.lowering_reason;
+    complete(async move { endpoint.add(found, reason, caller).await }).await
 }
 
 async fn remove(host: Host, Path(name): Path<String>, headers: HeaderMap) -> Response {

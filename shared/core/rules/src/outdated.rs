@@ -132,8 +132,8 @@ impl Entry<'_> {
             let tool = format!("{server}/{action}");
             let pointers = bundle.visible.values().filter_map(|it| it.from.get(&tool));
             let compiled: BTreeSet<_> = pointers.flatten().map(|it| it.replace("/*", "")).collect();
-            let mut names = rule.when.iter().filter(|it| !it.1.is_free()).map(|it| it.0);
-            let lost = names.find(|it| {
+            let mut tested = rule.when.iter().filter(|it| !it.1.is_free()).map(|it| it.0);
+            let lost = tested.find(|it| {
                 compiled.contains(&nested_pointer(it)) && Argument::find(schema, it).is_none()
             })?;
             Some(Outdated {

@@ -371,7 +371,7 @@ pub fn traces() -> TraceSettings {
     clippy::disallowed_methods,
     reason = "this is the only place that reads the environment"
 )]
-fn var(name: &str) -> Option<String> {
+pub(crate) fn var(name: &str) -> Option<String> {
     std::env::var(name).ok().filter(|value| !value.is_empty())
 }
 

@@ -1,6 +1,6 @@
 //! Reports a replica to the projectors, so that `doctor` can compare all replicas.
 
-use std::{collections::BTreeMap, env, fs, sync::Arc, time::Duration};
+use std::{collections::BTreeMap, fs, sync::Arc, time::Duration};
 
 use auth::{seal::Seal, watched::invalid_files};
 use contracts::{
@@ -49,7 +49,7 @@ pub fn fingerprint(value: Option<impl AsRef<[u8]>>) -> String {
 /// Returns the fingerprint of each of these variables, or of the file that it names.
 pub fn settings(variables: &[&str]) -> BTreeMap<String, String> {
     let value = |name: &str| {
-        let value = env::var(name).ok().filter(|it| !it.is_empty())?;
+        let value = crate::config::var(name)?;
         if name.ends_with("_FILE") {
             return fs::read(value).ok();
         }

@@ -29,9 +29,14 @@ async function startShop({ defer }) {
     delete: operation('purge', 'Delete all orders'),
   };
   const document = { openapi: '3.1.0', info: { title: 'Shop', version: '1' }, paths: { '/orders': orders } };
+  const lowered = {
+    ...document,
+    paths: { '/orders': { get: orders.get }, '/purged': { get: orders.delete } },
+  };
+  const documents = { '/openapi.json': document, '/lowered.json': lowered };
   const server = createServer((request, response) => {
     if (request.headers.authorization !== `Bearer ${SHOP_KEY}`) return response.writeHead(401).end();
-    const body = request.url === '/openapi.json' ? document : { open: 17 };
+    const body = documents[request.url] ?? { open: 17 };
     response.writeHead(200, { 'Content-Type': 'application/json' }).end(JSON.stringify(body));
   });
   await once(server.listen(0, '127.0.0.1'), 'listening');
@@ -192,6 +197,19 @@ async function writeRules({ page, agent, tokens, call, checkPage }) {
   await page.locator('.skill', { hasText: 'shop' }).getByText('not in use').waitFor();
 }
 
+async function connectLowerVersion({ page, shop, checkPage }) {
+  await button(page, 'Connect tools…').click();
+  await page.getByRole('radio', { name: 'API with OpenAPI' }).check();
+  const document = `${shop}/lowered.json`;
+  await fill(page, { Address: shop, 'OpenAPI document': document, Name: 'shop', 'Token or key': SHOP_KEY });
+  await button(page, 'Review tools').click();
+  await button(page, 'Connect').click();
+  await fill(page, { 'Reason for lowering': 'It only lists now' });
+  await checkPage('connect-lower', page);
+  await button(page, 'Connect').click();
+  await page.getByText('Connected 2 tools as shop').waitFor();
+}
+
 await story({
   configure: () => ['--allow-private-tools'],
   async setUp(plane) {
@@ -203,6 +221,7 @@ await story({
     const page = await open(tokens.admin, '/');
     const agent = await getStarted({ ...plane, page });
     await writeRules({ ...plane, page, agent });
+    await connectLowerVersion({ ...plane, page });
 
     const draft = { steps: [{ id: 'greet', uses: 'core.echo/echo', with: { message: 'Hello' } }] };
     const submit = (text) => call(tokens.submitter, 'intent.submit', { workspaceId: 'demo', text, draft });

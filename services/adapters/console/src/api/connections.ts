@@ -43,7 +43,7 @@ export async function listConnections(): Promise<Connection[] | undefined> {
 export const previewConnection = (connection: ConnectionRequest) =>
   send<ConnectionPreview>('POST', '/connection-previews', connection);
 
-export const addConnection = (connection: ConnectionRequest, reviewed: string) =>
-  send<Changed>('POST', '/connections', { ...connection, reviewed });
+export const addConnection = (connection: ConnectionRequest, reviewed: string, loweringReason?: string) =>
+  send<Changed>('POST', '/connections', { ...connection, reviewed, loweringReason });
 
 export const removeConnection = (name: string) => send<Changed>('DELETE', `/connections/${name}`);

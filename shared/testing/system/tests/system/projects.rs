@@ -3,7 +3,7 @@
 mod invitations;
 mod overlaps;
 mod recovery;
-mod remote;
+pub mod remote;
 mod removals;
 mod runner;
 mod schedules;

@@ -1,4 +1,5 @@
 import { useRef, useState } from 'preact/hooks';
+import { ApiError } from '../../api/client';
 import {
   addConnection,
   type Connection,
@@ -159,9 +160,17 @@ function Review({
   close,
 }: Props & { request: ConnectionRequest; preview: ConnectionPreview }) {
   const tools = countOf(preview.tools.length, 'tool');
-  const connect = async () => {
-    const { position } = await addConnection(request, preview.digest);
-    onDone(`Connected ${tools} as ${request.name}.`, position);
+  const [needsReason, setNeedsReason] = useState(false);
+  const connect = async ({ text }: Values) => {
+    try {
+      const { position } = await addConnection(request, preview.digest, text('loweringReason') || undefined);
+      onDone(`Connected ${tools} as ${request.name}.`, position);
+    } catch (error) {
+      if (error instanceof ApiError && error.findings.some(({ path }) => path === '/loweringReason')) {
+        setNeedsReason(true);
+      }
+      throw error;
+    }
   };
   return (
     <FormDialog
@@ -203,6 +212,9 @@ function Review({
               </p>
             ))}
           </details>
+        )}
+        {needsReason && (
+          <TextField name="loweringReason" label="Reason for lowering the effect or risk" isRequired />
         )}
       </div>
     </FormDialog>

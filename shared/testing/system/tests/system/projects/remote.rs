@@ -12,7 +12,7 @@ use crate::{
 };
 
 /// Replaces the development publisher, and returns the new one's key and the context of a second administrator.
-fn make_production(world: &World) -> (String, String) {
+pub fn make_production(world: &World) -> (String, String) {
     let key = world.scratch("publisher.pem");
     let public = world.ask(&["skill", "keygen", "--out", &key])["publicKey"].clone();
     let policy = world.write_default_bundle();

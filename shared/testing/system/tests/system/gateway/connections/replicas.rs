@@ -228,3 +228,43 @@ async fn a_gateway_with_another_credentials_key_is_reported() {
         "{problem}"
     );
 }
+
+#[tokio::test]
+async fn two_administrators_can_connect_a_version_with_a_lower_effect() {
+    let shop = shop();
+    let world = up().await;
+    let admin = world.context_field("/identities/admin/token");
+    crate::projects::remote::make_production(&world);
+    let second = world.ask(&["user", "add", "reviewer", "--role=admin"]);
+    let gateway = Gateway::start(&world, "first", &key_file(&world)).await;
+    let connect = async |token: &str, request: &mut Value| {
+        let (_, preview) = gateway.post(token, "/connection-previews", request).await;
+        request["reviewed"] = preview["digest"].clone();
+        let (status, body) = gateway.post(token, "/connections", request).await;
+        (status, body.to_string())
+    };
+    let mut read = connection(&shop, &json!({ "type": "string" }));
+    let mut delete = read.clone();
+    delete["document"] = json!(
+        read["document"]
+            .as_str()
+            .unwrap()
+            .replace(r#""get""#, r#""delete""#)
+    );
+    assert_eq!(connect(&admin, &mut delete).await.0, 200);
+    gateway
+        .send(&admin, Method::DELETE, "/connections/shop", &json!({}))
+        .await;
+
+    let (_, error) = connect(&admin, &mut read).await;
+    assert!(
+        error.contains("confirm it with a reason") && !error.contains("--lower"),
+        "{error}"
+    );
+    read["loweringReason"] = json!("it now only lists");
+    let (_, error) = connect(&admin, &mut read).await;
+    assert!(error.contains("by connecting the same tools"), "{error}");
+    let (status, error) = connect(second["token"].as_str().unwrap(), &mut read).await;
+    assert_eq!(status, 200, "{error}");
+    assert_served(&world, "a").await;
+}
