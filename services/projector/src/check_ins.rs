@@ -70,6 +70,10 @@ impl CheckIns {
         }
     }
 
+    pub fn is_incomplete(&self) -> bool {
+        self.replicas.is_incomplete()
+    }
+
     /// Returns `None` if this process is too new to know that there are none.
     pub fn runners(&self, workspace: &WorkspaceId) -> Option<Vec<RunnerStatus>> {
         let mut runners = self.runners.of(workspace)?;
@@ -86,6 +90,11 @@ impl CheckIns {
                 status.channel_secrets = None;
                 status.missing_destinations = None;
                 status.credential_keys = None;
+            }
+            if own != *workspace && own != WorkspaceId::global() {
+                status.settings = None;
+                status.invalid_files = None;
+                status.api_failure = None;
             }
             replicas.push(status);
         }

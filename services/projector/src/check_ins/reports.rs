@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, sync::Mutex, time::Duration};
 
-use contracts::{canonical::Digest, ids::WorkspaceId};
+use contracts::{canonical::Digest, ids::WorkspaceId, runner::CHECK_IN_INTERVAL};
 use tokio::time::Instant;
 
 use crate::mutex::lock;
@@ -36,6 +36,11 @@ impl<Status: Clone> Reports<Status> {
         let all = lock(&self.by_workspace);
         let is_known = all.contains_key(workspace) || self.started_at.elapsed() > REPORT_LIFETIME;
         is_known.then(|| all.get(workspace).into_iter().flat_map(current).collect())
+    }
+
+    /// Returns whether a process may not have had to report since this one started.
+    pub fn is_incomplete(&self) -> bool {
+        self.started_at.elapsed() < CHECK_IN_INTERVAL + Duration::from_secs(2)
     }
 
     pub fn all(&self) -> Vec<(WorkspaceId, Status)> {

@@ -55,6 +55,7 @@ pub async fn get(api: &Api, principal: &Principal, input: GetInput) -> Result<Ge
         external_planner_connected: planner,
         runners: api.check_ins.runners(&principal.workspace),
         replicas: Some(api.check_ins.replicas(&principal.workspace)),
+        is_incomplete: api.check_ins.is_incomplete().then_some(true),
         position: Some(read),
     })
 }

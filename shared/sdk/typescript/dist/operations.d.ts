@@ -2360,6 +2360,8 @@ export interface ServiceHealth {
 export interface HealthGetOutput {
     /** Whether an external planner follows this workspace's requests for drafts. Omitted if that is unknown. */
     externalPlannerConnected?: boolean;
+    /** True if the projector has started too recently to have heard from all runners and replicas. */
+    isIncomplete?: boolean;
     /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
     position?: string;
     /**

@@ -43,7 +43,11 @@ pub fn warnings_for_file(
         return Vec::new();
     };
     let known = Roster::new(document.principals, recorded).in_workspace(workspace);
-    let shortages = find_shortages(engine.approvers(), &known, workspace, System.now());
+    // These confirm the edits of a project under `up`, and have no calls anywhere else.
+    let policies = engine
+        .approvers()
+        .filter(|it| !rules::report::is_protection(it.0));
+    let shortages = find_shortages(policies, &known, workspace, System.now());
     shortages
         .iter()
         .map(|shortage| describe_shortage(shortage, file, command_prefix))

@@ -17,6 +17,7 @@ use std::collections::BTreeSet;
 
 use client::{api::Api, calls, failure::Failure};
 use contracts::{
+    facts::ActorType,
     ids::PrincipalId,
     manifest::SkillManifest,
     operations::{
@@ -34,7 +35,12 @@ use serde_json::{Value, json};
 
 use self::work::Work;
 use crate::{
-    FILE_NAME, loaded::Project, plan::Plan, restrictions::SUSPENSION_REASON, workspace::Workspace,
+    FILE_NAME,
+    loaded::Project,
+    people::SUSPENDED_GRANT,
+    plan::Plan,
+    restrictions::{self, SUSPENSION_REASON},
+    workspace::Workspace,
 };
 
 /// What applying needs from its caller.
@@ -90,7 +96,7 @@ impl<H: Host> Applier<'_, H> {
             self.withdraw_lowerings(&lowered).await;
             return Err(failure);
         }
-        self.remove_late_additions().await?;
+        self.finish_removals().await?;
         let added = self.add(&work, &installations, &schedules).await;
         self.require_active().await?;
         added
@@ -204,6 +210,19 @@ impl<H: Host> Applier<'_, H> {
                 .await?;
         }
         for id in plan.earlier.principals.difference(&plan.record.principals) {
+            // A revocation is final, so it waits until this run's policy is active.
+            let user = workspace.active(id.as_str()).filter(|it| {
+                it.source == PrincipalSource::Api
+                    && it.kind != Some(ActorType::Service)
+                    && *id != self.admin.principal
+            });
+            if let Some(user) = user {
+                if !user.grants.contains(SUSPENDED_GRANT) {
+                    let position = restrictions::demote(self.admin, user, BTreeSet::new()).await?;
+                    self.advance(position);
+                }
+                continue;
+            }
             if workspace
                 .principal(id.as_str())
                 .is_none_or(|it| it.revoked_at.is_none() && it.source == PrincipalSource::Api)
@@ -281,7 +300,7 @@ impl<H: Host> Applier<'_, H> {
                     ));
                 }
                 None => {
-                    let is_person = account.kind == contracts::facts::ActorType::User;
+                    let is_person = account.kind == ActorType::User;
                     let input = AddInput {
                         principal_id: id.clone(),
                         kind: account.kind,

@@ -68,6 +68,45 @@ pub fn verify(project: &Project, plan: &Plan, now: Timestamp) -> Result<(), Fail
     Err(project.source.failure(&problems))
 }
 
+/// Describes the schedules whose call the file's own rules deny.
+pub fn denied_schedules(project: &Project, plan: &Plan, now: Timestamp) -> Vec<String> {
+    if project.file.schedules.is_empty() {
+        return Vec::new();
+    }
+    let Ok(evaluator) = Evaluator::new(project, plan, now) else {
+        return Vec::new();
+    };
+    let describe = |(id, schedule): (&ScheduleId, &Schedule)| {
+        let request = Request {
+            uses: Some(evaluator.action(schedule.call.as_ref()?).ok()?.uses.clone()),
+            with: Some(schedule.with.clone()),
+            actor: Some(Requester {
+                id: schedule
+                    .agent
+                    .clone()
+                    .or_else(|| crate::SCHEDULER.parse().ok()),
+                kind: Some(ActorType::Agent),
+                grants: [].into(),
+                via: None,
+            }),
+            ..Request::default()
+        };
+        let step = DryRun::new(&evaluator.workspace, now)
+            .submit(&request)
+            .ok()?
+            .steps
+            .pop()?;
+        let is_by_rule = step.reasons.iter().any(|it| it.starts_with("rule "));
+        (step.verdict == Verdict::Blocked && is_by_rule).then(|| {
+            format!(
+                "the runs of the schedule `{id}` are denied: {}",
+                step.reasons.join("; ")
+            )
+        })
+    };
+    project.file.schedules.iter().filter_map(describe).collect()
+}
+
 impl<'a> Evaluator<'a> {
     pub fn new(project: &'a Project, plan: &'a Plan, now: Timestamp) -> anyhow::Result<Self> {
         Self::with_schemas(project, plan, now, make_optional)

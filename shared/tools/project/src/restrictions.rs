@@ -219,7 +219,7 @@ pub fn demotions<'a>(
 }
 
 /// Unlike a revocation, this keeps the user's tokens and accounts, so reverting the edit restores everything.
-async fn demote(
+pub(crate) async fn demote(
     api: &Api,
     user: &PrincipalSummary,
     kept: BTreeSet<Role>,

@@ -29,6 +29,8 @@ message! {
         runners: Vec<RunnerStatus>,
         /// The replicas of the gateway, intake, the projector and the notifier that have reported within the last 25 seconds.
         replicas: Vec<ReplicaStatus>,
+        /// True if the projector has started too recently to have heard from all runners and replicas.
+        is_incomplete: bool,
         position: Positions,
     }
 

@@ -2560,6 +2560,8 @@ class ServiceHealth(TypedDict):
 class HealthGetOutput(TypedDict):
     # Whether an external planner follows this workspace's requests for drafts. Omitted if that is unknown.
     externalPlannerConnected: NotRequired[bool]
+    # True if the projector has started too recently to have heard from all runners and replicas.
+    isIncomplete: NotRequired[bool]
     # An opaque log position. Pass it back unchanged; do not parse or compare it.
     position: NotRequired[str]
     # The replicas of the gateway, intake, the projector and the notifier that have reported within the last 25 seconds.

@@ -55,7 +55,8 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<ExitCode, Failure> {
         setup.is_api_failing = findings.is_err();
         let mut findings = findings.unwrap_or_else(|it| vec![it]);
         if !setup.is_api_failing {
-            findings.extend(ops::doctor::services::hosts(&api).await);
+            let is_local = setup.directory.is_some();
+            findings.extend(ops::doctor::services::hosts(&api, is_local).await);
         }
         groups.push(Group::new("services", findings));
     }

@@ -15,9 +15,10 @@ use project::{
     loaded::Project,
     tools::{
         Entry, FUNCTIONS_MANIFEST,
-        skills::{Server, Skills, functions_version},
+        skills::{Server, Skills, Unresolved, functions_version},
     },
 };
+use serde::{Deserialize, Serialize};
 use tokio::task::spawn_blocking;
 
 use super::{Scope, Settings};
@@ -35,7 +36,15 @@ pub(super) struct ProjectCopy {
     scope: Scope,
     state: Option<PathBuf>,
     /// The server of each tool when it last matched the applied version.
-    remembered: BTreeMap<SkillKey, Server>,
+    remembered: BTreeMap<SkillKey, Remembered>,
+}
+
+#[derive(Clone, PartialEq, Serialize, Deserialize)]
+#[serde(untagged)]
+pub(super) enum Remembered {
+    Unresolved(Box<Unresolved>),
+    /// Functions, or a bridge that a release before 0.4.0 has saved.
+    Resolved(Server),
 }
 
 struct Loaded {
@@ -49,8 +58,8 @@ pub(super) struct Match {
     pub server: Server,
     /// For functions, the digest that their code must have.
     pub code: Option<String>,
-    /// Whether it was connected in the console.
-    pub is_connection: bool,
+    /// What to save for a restart. Absent if it was connected in the console.
+    pub remembered: Option<Remembered>,
 }
 
 impl ProjectCopy {
@@ -111,8 +120,11 @@ impl ProjectCopy {
     }
 
     pub fn places(&self) -> BTreeMap<String, BTreeSet<String>> {
-        let root = self.file.with_file_name(".").canonicalize().ok();
-        bridge::path_guard::anchors(root.as_deref())
+        bridge::path_guard::anchors(self.root().as_deref())
+    }
+
+    fn root(&self) -> Option<PathBuf> {
+        self.file.with_file_name(".").canonicalize().ok()
     }
 
     pub fn is_personal(&self, name: &SkillKey) -> bool {
@@ -186,10 +198,14 @@ impl ProjectCopy {
                 .first()
                 .map(|it| it.artifact.digest.clone()),
         };
+        let remembered = entry.unresolved(skills).map_or_else(
+            || Remembered::Resolved(server.clone()),
+            |it| Remembered::Unresolved(Box::new(it)),
+        );
         Ok(Match {
             server,
             code,
-            is_connection: false,
+            remembered: Some(remembered),
         })
     }
 
@@ -217,8 +233,17 @@ impl ProjectCopy {
 
     /// Returns the server that an earlier state of this copy had for the applied version.
     pub fn recall(&self, name: &SkillKey, applied: &RecordedTool) -> Option<Match> {
-        let server = self.remembered.get(name)?;
-        let code = match server {
+        let remembered = self.remembered.get(name)?;
+        let server = match remembered {
+            Remembered::Resolved(server) => server.clone(),
+            Remembered::Unresolved(entry) => {
+                let server = entry.server(name, &self.root()?);
+                server
+                    .inspect_err(|it| tracing::warn!("{}", it.message))
+                    .ok()?
+            }
+        };
+        let code = match &server {
             Server::Bridge(file) => {
                 file.skills
                     .first()
@@ -235,14 +260,14 @@ impl ProjectCopy {
             }
         };
         Some(Match {
-            server: server.clone(),
+            server,
             code,
-            is_connection: false,
+            remembered: Some(remembered.clone()),
         })
     }
 
     /// Adds the servers that are running, and forgets those of tools that are no longer applied.
-    pub fn remember(&mut self, applied: &Applied, running: BTreeMap<SkillKey, Server>) {
+    pub fn remember(&mut self, applied: &Applied, running: BTreeMap<SkillKey, Remembered>) {
         let Some(file) = &self.state else { return };
         let mut servers = self.remembered.clone();
         servers.extend(running);

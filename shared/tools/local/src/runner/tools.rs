@@ -8,13 +8,12 @@ use contracts::{
     runner::{Applied, AppliedTool},
     truncate,
 };
-use project::tools::skills::Server;
 use tokio::{task::JoinSet, time::Instant};
 use tokio_util::sync::CancellationToken;
 
 use super::{
     connections::Connections,
-    copy::{Match, ProjectCopy},
+    copy::{Match, ProjectCopy, Remembered},
     serving::{Serving, Shared},
 };
 
@@ -75,10 +74,10 @@ impl Tools {
     }
 
     /// Returns the running servers of the project.
-    pub fn servers(&self) -> BTreeMap<SkillKey, Server> {
+    pub fn servers(&self) -> BTreeMap<SkillKey, Remembered> {
         let running = self.by_name.iter().filter_map(|(name, tool)| {
             let source = &tool.serving.as_ref()?.source;
-            (!source.is_connection).then(|| (name.clone(), source.server.clone()))
+            Some((name.clone(), source.remembered.clone()?))
         });
         running.collect()
     }
@@ -108,7 +107,7 @@ impl Tools {
             source = Some(Match {
                 server,
                 code: None,
-                is_connection: true,
+                remembered: None,
             });
         } else if applied.installed.contains(&recorded.version) {
             match copy.find(name, recorded) {

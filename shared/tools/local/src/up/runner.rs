@@ -12,7 +12,6 @@ use contracts::{
     ids::SkillKey,
     operations::health::{ToolState, ToolStatus},
 };
-use project::tools::skills::Server;
 use terminal::screen::Screen;
 use tokio::{
     process::Command,
@@ -119,7 +118,8 @@ impl<'a> LocalRunner<'a> {
         }
         // A release before 0.4.0, or a restore, leaves only the runner's state.
         let state = read_json(&self.directory.project_servers());
-        let servers: BTreeMap<SkillKey, Server> = state.ok().flatten().unwrap_or_default();
+        let servers: BTreeMap<SkillKey, serde_json::Value> =
+            state.ok().flatten().unwrap_or_default();
         servers.into_keys().collect()
     }
 

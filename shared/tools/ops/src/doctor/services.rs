@@ -139,8 +139,9 @@ pub async fn replicas(api: &Api) -> Vec<ReplicaStatus> {
     health.ok().and_then(|it| it.replicas).unwrap_or_default()
 }
 
-/// Lists the hosts of the processes that check in. Only the operator knows how many there should be.
-pub async fn hosts(api: &Api) -> Option<Finding> {
+/// Lists the hosts of the processes that check in. Only the operator knows how many there should be. `is_local` is
+/// true under `up`, which has no other hosts to wait for.
+pub async fn hosts(api: &Api, is_local: bool) -> Option<Finding> {
     let health = match api
         .call::<GetOutput>(OperationName::HealthGet, &json!({}))
         .await
@@ -165,11 +166,12 @@ pub async fn hosts(api: &Api) -> Option<Finding> {
         .iter()
         .map(|(service, it)| format!("{service} on {}", it.join(" and ")))
         .collect();
-    (!parts.is_empty()).then(|| {
-        Finding::ok(sanitize_text(&format!(
-            "these have checked in: {}",
-            parts.join(", ")
-        )))
+    let text = sanitize_text(&format!("these have checked in: {}", parts.join(", ")));
+    (!parts.is_empty()).then(|| match health.is_incomplete {
+        Some(true) if !is_local => Finding::unknown(format!(
+            "{text}; the projector has just started, so others may be missing"
+        )),
+        Some(_) | None => Finding::ok(text),
     })
 }
 

@@ -18,8 +18,8 @@ use super::{Applier, Host, ignore_missing};
 use crate::{FILE_NAME, record::Record, restrictions::SUSPENSION_REASON, workspace::Workspace};
 
 impl<H: Host> Applier<'_, H> {
-    /// Removes what an earlier run has added since this one read the workspace.
-    pub(super) async fn remove_late_additions(&mut self) -> Result<(), Failure> {
+    /// Revokes the people that this run has suspended, and removes what an earlier run has added meanwhile.
+    pub(super) async fn finish_removals(&mut self) -> Result<(), Failure> {
         let plan = self.plan;
         if plan.earlier == plan.record {
             return Ok(());

@@ -3,7 +3,7 @@
 use client::{api::CurrentPrincipal, failure::Failure};
 use contracts::{
     facts::ActorType,
-    ids::PrincipalId,
+    ids::{PrincipalId, ScheduleId},
     operations::schedule::CreateInput,
     problem::Code,
     registry::{Grant, OperationName, Role},
@@ -63,6 +63,12 @@ impl<H: Host> Applier<'_, H> {
                 .is_some_and(|it| it.as_str() != SCHEDULER)
     }
 
+    fn uses_disabled_tool(&self, work: &Work<'_>, id: &ScheduleId) -> bool {
+        let schedule = self.project.file.schedules.get(id);
+        let call = schedule.and_then(|it| it.call.as_deref()?.split_once('/'));
+        call.is_some_and(|it| work.disabled_skills.contains(&it.0))
+    }
+
     pub(super) async fn set_schedules(
         &mut self,
         work: &Work<'_>,
@@ -97,6 +103,9 @@ impl<H: Host> Applier<'_, H> {
                 )),
                 Err(failure) if failure.has_code(Code::OwnerUnknown) && input.owner.is_some() => {
                     self.host.warn(&format!("the schedule `{id}` does not run, because its agent is revoked or may not make calls: set `agent` to another one"));
+                }
+                Err(failure) if failure.has_code(Code::PlanRejected) && self.uses_disabled_tool(work, id) => {
+                    self.host.warn(&format!("the schedule `{id}` cannot run, because its tool is disabled"));
                 }
                 created => created?,
             }

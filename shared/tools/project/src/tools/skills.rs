@@ -25,7 +25,11 @@ use contracts::{
 use serde::{Deserialize, Serialize};
 
 use super::{Entry, FUNCTIONS_MANIFEST, START_TIMEOUT_MS, overrides};
-use crate::source::{Problem, alternatives};
+use crate::{
+    file::Tool,
+    lock::Pinned,
+    source::{Problem, alternatives},
+};
 
 /// The skills of one entry. A large API is split into several.
 #[derive(Debug, Clone)]
@@ -43,6 +47,27 @@ pub struct Skills {
 pub enum Server {
     Bridge(BridgeFile),
     Functions(PathBuf),
+}
+
+/// An entry and its bridge file, without the values of its variables and secret files.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct Unresolved {
+    tool: Tool,
+    pinned: Option<Pinned>,
+    pub bridge: BridgeFile,
+}
+
+impl Unresolved {
+    /// Reads the current values. `root` is the project's directory.
+    pub fn server(&self, name: &SkillKey, root: &Path) -> Result<Server, Problem> {
+        let entry = Entry {
+            name,
+            tool: &self.tool,
+            root,
+            pinned: self.pinned.as_ref(),
+        };
+        entry.bridge_server(self.bridge.clone())
+    }
 }
 
 impl Entry<'_> {
@@ -211,12 +236,25 @@ impl Entry<'_> {
             self.has_server(),
             "in-process tools and replies have no server"
         );
-        let Some(mut file) = skills.bridge.clone() else {
+        let Some(file) = skills.bridge.clone() else {
             let directory = self.tool.functions.clone().unwrap_or_default();
             return Ok(Server::Functions(
                 self.root.join(directory).components().collect(),
             ));
         };
+        self.bridge_server(file)
+    }
+
+    /// Returns what is needed to start this entry's bridge after the project has changed.
+    pub fn unresolved(&self, skills: &Skills) -> Option<Unresolved> {
+        Some(Unresolved {
+            tool: self.tool.clone(),
+            pinned: self.pinned.cloned(),
+            bridge: skills.bridge.clone()?,
+        })
+    }
+
+    fn bridge_server(&self, mut file: BridgeFile) -> Result<Server, Problem> {
         if let Some(imported) = &self.tool.imported {
             file.resolve_paths(&self.root.join(imported).with_file_name(""));
         } else {

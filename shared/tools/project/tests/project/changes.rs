@@ -143,3 +143,25 @@ fn a_change_shows_the_host_of_an_address_but_not_its_secrets() {
         "{shown}"
     );
 }
+
+#[test]
+fn a_saved_entry_has_no_secrets_and_uses_the_current_ones() {
+    let files = Files::new();
+    let text = "tools: { shop: { url: 'https://shop.example/mcp', headers: { X-Login: 'app:${file:./password}@db' } } }";
+    files.write("password", "first-hunter22");
+    let mut project =
+        project::loaded::Project::load(&files.write("controlplane.yaml", text)).unwrap();
+    let source = project.entries().next().unwrap().source_digest();
+    let action = serde_json::json!({ "effect": "read", "risk": "low", "input": { "type": "object" }, "output": {} });
+    let pinned = serde_json::json!({ "source": source, "actions": { "list": action }, "mcp": { "list": { "tool": "list" } } });
+    project.lock =
+        serde_json::from_value(serde_json::json!({ "tools": { "shop": pinned } })).unwrap();
+    let entry = project.entries().next().unwrap();
+    let saved = serde_json::to_string(&entry.unresolved(&entry.skills().unwrap())).unwrap();
+    assert!(!saved.contains("hunter22"), "{saved}");
+
+    files.write("password", "second-hunter22");
+    let saved: project::tools::skills::Unresolved = serde_json::from_str(&saved).unwrap();
+    let server = serde_json::to_string(&saved.server(entry.name, entry.root).unwrap()).unwrap();
+    assert!(server.contains("app:second-hunter22@db"), "{server}");
+}

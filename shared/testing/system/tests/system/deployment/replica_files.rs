@@ -101,6 +101,19 @@ async fn a_projector_without_the_files_of_the_others_is_reported() {
 }
 
 #[tokio::test]
+async fn a_new_projector_does_not_claim_to_know_all_replicas() {
+    let health = json!({
+        "services": [], "replicas": [{ "service": "projector", "host": "n1", "sessionKeys": [] }], "isIncomplete": true,
+    });
+    let server = ThreadServer::start(Router::new().fallback(async move || axum::Json(health)));
+    let url = format!("http://{}", server.address);
+    let api = client::api::TokenClient::new(client::api::client().unwrap(), url.clone(), url);
+    let api = api.assume("admin".parse().unwrap(), "demo".parse().unwrap());
+    let finding = ops::doctor::services::hosts(&api, false).await.unwrap();
+    assert_eq!(finding.state, ops::doctor::finding::State::Unknown);
+}
+
+#[tokio::test]
 async fn a_gateway_that_cannot_reach_the_api_is_reported() {
     let world = World::up().await;
     let ingress = ThreadServer::start(Router::new().fallback(async || StatusCode::BAD_GATEWAY));

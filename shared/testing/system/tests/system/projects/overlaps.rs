@@ -153,3 +153,20 @@ async fn an_edit_of_the_generated_policy_is_reported_until_the_next_apply() {
     world.type_in(&apply(&file)).exits(0);
     assert_eq!(reported(), "[]");
 }
+
+#[tokio::test]
+async fn an_apply_that_loses_a_race_revokes_nobody() {
+    let world = World::up().await;
+    world
+        .type_in(&apply(&write(&world, "applied.yaml", &["kept"], &[])))
+        .exits(0);
+    let loser = write(&world, "loser.yaml", &[], &[]);
+    let winner = write(&world, "winner.yaml", &["kept", "second"], &[]);
+    apply_around(&world, &loser, "policy.activate", &apply(&winner)).exits(1);
+    let users = world.ask(&["user", "list"]);
+    let mut users = users["items"].as_array().unwrap().iter();
+    assert_eq!(
+        users.find(|it| it["id"] == "kept").unwrap()["roles"],
+        json!(["agent"])
+    );
+}

@@ -156,18 +156,12 @@ async fn one_option_creates_and_trusts_the_key_for_apply() {
     let world = World::up().await;
     type_in(&["check", "--project", &shop.file()]).exits(0);
     let key = world.scratch("new.pem");
+    let apply =
+        |file: &str| world.type_in(&["apply", "--project", file, "--key", &key, "--trust", "-y"]);
+    apply(&world.scratch("mistyped.yaml")).stderr_has("mistyped.yaml");
+    assert!(!std::path::Path::new(&key).exists());
     for _ in 0..2 {
-        world
-            .type_in(&[
-                "apply",
-                "--project",
-                &shop.file(),
-                "--key",
-                &key,
-                "--trust",
-                "--yes",
-            ])
-            .exits(0);
+        apply(&shop.file()).exits(0);
     }
     let publishers = &world.ask(&["policy", "get"])["bundle"]["trust"]["publishers"];
     assert_eq!(publishers[1]["keys"].as_array().unwrap().len(), 1);
@@ -362,4 +356,37 @@ async fn a_confirmed_override_lowers_an_effect() {
     world.type_in(&["approve", &edit, "--yes"]).exits(0);
     world.process().line("the edit is applied").await;
     assert_eq!(call(&world, "order", "a").await["outcome"], "done");
+}
+
+#[tokio::test]
+async fn a_schedule_that_cannot_run_is_a_warning() {
+    let schedule = "schedules: { tick: { cron: '0 0 1 1 *', call: shop/list } }";
+    let shop = Shop::new(&format!("{schedule}\nrules: [{{ deny: shop/list }}]"));
+    let world = World::up().await;
+    let file = shop.file();
+    type_in(&["check", "--project", &file])
+        .exits(0)
+        .stdout_has("`tick` are denied");
+    shop.write(schedule);
+    let apply = ["apply", "--project", &file, "--yes"];
+    world.type_in(&apply).exits(0);
+    // The workspace's tool does not count for a file that removes it.
+    let without = world.scratch("without.yaml");
+    fs::write(&without, "rules: [{ deny: shop/list }]").unwrap();
+    world
+        .type_in(&["check", "--project", &without])
+        .exits(1)
+        .stderr_has("unknown tool");
+
+    let disabled = world.ask(&["skill", "disable", "shop", "--reason", "an incident"]);
+    world.ask(&[
+        "skill",
+        "list",
+        "--at-least",
+        disabled["position"].as_str().unwrap(),
+    ]);
+    world
+        .type_in(&apply)
+        .exits(0)
+        .stdout_has_all(&["except for what is disabled", "`tick` cannot run"]);
 }

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use client::{calls, failure::Failure};
-use contracts::{ids::SkillKey, registry::OperationName};
+use contracts::{ids::SkillKey, operations::action::ActionSummary, registry::OperationName};
 use host::clock::{Ambient as _, System};
 use local::up::project::{
     new_workspace,
@@ -14,6 +14,7 @@ use project::{
     examples,
     loaded::Project,
     plan::Plan,
+    record::Record,
     workspace::{Location, Workspace},
 };
 use serde_json::json;
@@ -101,6 +102,7 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
     examples::verify(&project, &plan, System.now())?;
     prepared::check_destinations(&project, false, Checked::Fields)?;
     let mut warnings = plan.warnings.clone();
+    warnings.extend(examples::denied_schedules(&project, &plan, System.now()));
     if project.source.is_blank() {
         warnings.push(format!(
             "{} is empty: applying it removes everything that an earlier version has set up",
@@ -166,13 +168,18 @@ async fn plan_elsewhere(project: &Project, global: &GlobalArgs) -> Result<Plan, 
     }
     let fetch = async {
         let api = global.session("admin").ok()?.api;
-        let actions = calls::all_items(&api, OperationName::ActionList, json!({}));
-        Some((
-            timeout(FETCH_TIMEOUT, actions).await.ok()?.ok()?,
-            api.workspace,
-        ))
+        let mut actions: Vec<ActionSummary> =
+            calls::all_items(&api, OperationName::ActionList, json!({}))
+                .await
+                .ok()?;
+        // `apply` removes the tools that only an earlier version of the file has.
+        if let Ok(active) = calls::policy(&api, None, None).await {
+            let record = Record::of(&active.bundle);
+            actions.retain(|action| record.skills().all(|it| *it != action.skill_key));
+        }
+        Some((actions, api.workspace))
     };
-    let Some((actions, id)) = fetch.await else {
+    let Ok(Some((actions, id))) = timeout(FETCH_TIMEOUT, fetch).await else {
         return alone;
     };
     let workspace = Workspace {

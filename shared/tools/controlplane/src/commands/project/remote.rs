@@ -116,7 +116,14 @@ impl Comparison {
             calls::if_permitted(Work::find(&session.api, &project, &plan, &workspace).await)?;
         let stopped = work.as_ref().map(Work::stopped);
         let unfinished = work.map(|it| it.unfinished());
+        let exception = if stopped.as_ref().is_some_and(|it| !it.is_empty()) {
+            ", except for what is disabled or revoked"
+        } else {
+            ""
+        };
         plan.warnings.extend(stopped.into_iter().flatten());
+        let denied = project::examples::denied_schedules(&project, &plan, System.now());
+        plan.warnings.extend(denied);
         plan.warnings
             .extend(exemptions::forecast(&workspace.bundle, &plan.bundle));
         if unfinished.is_none() {
@@ -139,7 +146,7 @@ impl Comparison {
         }
         if plan.changes.is_empty() {
             screen.line(&format!(
-                "workspace `{}` matches {}",
+                "workspace `{}` matches {}{exception}",
                 session.api.workspace,
                 file.display()
             ));
@@ -269,7 +276,9 @@ async fn apply_all(
     if args.trust
         && let Some(key) = &args.key
     {
-        trust(&global.session("admin")?, key, file).await?;
+        let project = Project::load(file)?;
+        project.require_values()?;
+        trust(&global.session("admin")?, key, &project).await?;
     }
     let Comparison {
         session,
@@ -349,7 +358,7 @@ async fn require_unchanged(session: &Session, compared: &Workspace) -> Result<()
 }
 
 /// Adds a key to the trusted publishers, and lets it continue the tools that `up` or the console has installed.
-async fn trust(session: &Session, key: &Path, file: &Path) -> Result<(), Failure> {
+async fn trust(session: &Session, key: &Path, project: &Project) -> Result<(), Failure> {
     if !key.exists() {
         keys::generate_key(key)?;
         session.screen.note(
@@ -367,8 +376,7 @@ async fn trust(session: &Session, key: &Path, file: &Path) -> Result<(), Failure
         publisher::add_key(trust, PUBLISHER, &private);
         added.push(PUBLISHER);
     }
-    // The caller reports an invalid file.
-    for entry in Project::load(file).iter().flat_map(Project::entries) {
+    for entry in project.entries() {
         if let Some(owner) = publisher::owner(&active.skills, entry.name.as_str())
             && publisher::is_adoptable(trust, owner)
             && publisher::trusted_key(trust, &private, Some(owner)).is_none()
