@@ -162,6 +162,8 @@ async fn two_hundred_readers_get_every_event_once_across_projector_kills() {
         set_address.send_replace(Some(address(&process).await));
     }
     running.await.unwrap();
+    // The readers may have buffered everything before the first kill. Only a new connection delivers these events.
+    story.submitted(Mode::Autonomous, &echo()).await;
 
     let (expected, all) = in_the_log(&story).await;
     set_count.send_replace(Some(all));
