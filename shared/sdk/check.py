@@ -16,6 +16,7 @@ import signal
 import subprocess
 import sys
 import tempfile
+import time
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
@@ -147,6 +148,9 @@ class Check:
         self.processes.until(worker, log, "serving desk")
         return worker
 
+    def worker_log(self, language: Language) -> Path:
+        return max(self.root.glob(f"{language.name}-worker-*.log"), key=lambda path: path.stat().st_mtime)
+
     def stop(self, worker: subprocess.Popen[bytes]) -> None:
         worker.send_signal(signal.SIGTERM)
         code = self.processes.wait(worker, WITHIN_S)
@@ -195,12 +199,38 @@ class Check:
             asking[about] = self.ask(language, about)
             self.processes.until(asking[about], self.effects, f"{about}\n")
         asking["queued"] = self.ask(language, "queued")
-        log = max(self.root.glob(f"{language.name}-worker-*.log"), key=lambda path: path.stat().st_mtime)
-        self.processes.until(worker, log, "returned a call")
+        self.processes.until(worker, self.worker_log(language), "returned a call")
         with self.effects.open("a") as file:
             file.write("release\n")
         for about, process in asking.items():
             self.is_done_once(language, process, about)
+        self.stop(worker)
+
+    def is_cancelled(self, language: Language) -> None:
+        worker = self.work(language)
+        asking = self.ask(language, "endless")
+        self.processes.until(asking, self.effects, "waiting\n")
+        self.run([self.controlplane, "execution", "cancel", "--skill", "support.desk", "--yes"])
+        self.processes.wait(asking, WITHIN_S)
+        self.processes.until(worker, self.worker_log(language), "STOPPED")
+        self.stop(worker)
+
+    def is_frozen(self, language: Language) -> None:
+        """Tests that a call which waited in a frozen worker does not run after a hold."""
+        worker = self.work(language)
+        worker.send_signal(signal.SIGSTOP)
+        draft = {"steps": [{"id": "call", "uses": "support.desk/handle", "with": {"about": "late"}}]}
+        submitted = self.run([self.controlplane, "--json", "intent", "submit", "Late", "--draft", json.dumps(draft)])
+        execution = json.loads(submitted)["executionId"]
+        deadline = time.monotonic() + WITHIN_S
+        while '"started"' not in self.run([self.controlplane, "--json", "execution", "get", execution]):
+            expect(time.monotonic() < deadline, "the call was not sent")
+        self.run([self.controlplane, "hold", "place", "--all"])
+        worker.send_signal(signal.SIGCONT)
+        self.processes.until(worker, self.worker_log(language), "arrived too late")
+        expect(not self.effects.read_text(), "the call ran after the hold")
+        self.run([self.controlplane, "hold", "lift", "--all"])
+        self.processes.until(worker, self.effects, "late\n")
         self.stop(worker)
 
     def loses_the_broker(self, language: Language) -> None:
@@ -255,6 +285,8 @@ def main() -> int:
             ("a side effect occurs once if the worker is killed before responding", check.each(check.is_killed)),
             ("a side effect occurs once if its output is not JSON", check.each(check.returns_invalid_output)),
             ("a busy worker returns a call instead of starting it late", check.each(check.is_busy)),
+            ("a running handler learns of its cancellation", check.each(check.is_cancelled)),
+            ("a call that arrives late is returned", check.each(check.is_frozen)),
             ("a call survives a broker restart", check.each(check.loses_the_broker)),
             ("the README examples run", check.each(check.reads)),
         ]

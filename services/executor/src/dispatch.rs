@@ -2,11 +2,13 @@
 //!
 //! * [`worker_request`]: sends and resends the request to the worker
 //! * [`recheck`]: whether a call may still be sent after a delay
+//! * [`presence`]: notices that the worker is gone
 //! * [`chunks`]: one request and its reply, chunked if they are large
 //! * [`question`]: continues a call whose tool requests input
 //! * [`reply`]: interprets a worker's reply
 
 mod chunks;
+mod presence;
 mod question;
 mod recheck;
 mod reply;

@@ -6,8 +6,12 @@
 //!
 //! * [`decision_context`], [`storing`]: decide and store the execution's next events
 //! * [`capacity`]: claims and releases the slots of concurrency limits
+//! * [`lookups`]: what a step's next event depends on outside its execution, from [`backup`], [`repeats`] and [`sessions`]
+//! * [`server_queue`]: waits for a call's turn at its MCP server
+//! * [`cancelling`]: tells running tools to stop
 //! * [`batches`]: keeps the cost of a long batch linear
-//! * [`sending`]: dispatches the effect of a stored start event; [`backup`]: first waits for its backup
+//! * [`sending`]: dispatches the effect of a stored start event
+//! * [`outcomes`]: stores the outcomes of attempts
 //! * [`questions`]: stores a tool's questions, and forwards their answers
 //! * [`failures`]: retries or postpones deliveries after a failure
 //! * [`rollback`]: raises the incident for a failed compensation
@@ -16,13 +20,19 @@
 
 mod backup;
 mod batches;
+mod cancelling;
 mod capacity;
 mod decision_context;
 mod failures;
 mod lingering;
+mod lookups;
+mod outcomes;
 mod questions;
+mod repeats;
 mod rollback;
 mod sending;
+mod server_queue;
+mod sessions;
 mod shutdown;
 mod storing;
 mod waiting;
@@ -36,11 +46,11 @@ use std::{
 
 use contracts::{
     event::Event,
-    ids::{EventId, RunId},
+    ids::{EventId, StepId},
     subject::AggregateId,
     time::Timestamp,
 };
-use domain::execution::{Execution, attempt_outcome, steps};
+use domain::execution::{Execution, steps};
 use host::{
     aggregate::Aggregate as _,
     catalogue::ConfirmedCatalogue,
@@ -50,19 +60,19 @@ use host::{
     tracked::Tracked,
 };
 use journal::append::BATCH_EVENTS_MAX;
-use telemetry::{logging, metrics::decisions::Outcome, trace::event_span::Parent};
+use telemetry::{logging, metrics::decisions::Outcome};
 use tokio::{
     sync::mpsc,
     time::{Instant, timeout},
 };
 
-pub use self::shutdown::effect_grace_period;
 use self::{
     sending::Start,
     waiting::{ArmedTimer, ShortSleep, sleep},
 };
+pub use self::{server_queue::ServerUsage, shutdown::effect_grace_period};
 use crate::{
-    calls::{Calls, FinishedAttempt},
+    calls::Calls,
     held::{CausingWake, Deliveries, WakeDelivery, is_stale},
     slots::SlotStore,
     turns::WriterTurns,
@@ -75,18 +85,9 @@ const FACTS_AGE_MAX: Duration = contracts::hold::PROPAGATION_DELAY_MAX;
 /// `FACTS_AGE_MAX`, to leave time for the append.
 const FACTS_SHARED_FOR: Duration = Duration::from_millis(500);
 
-/// How long a step's outcome waits for the catalog, so that it can be stored in one batch with the next events.
-const FACTS_TIMEOUT: Duration = Duration::from_millis(100);
-
 /// How long the driver keeps storing `StepStarted` events from one decision before it decides again. Step timeouts
 /// are measured from the decision, so a late start would shorten them.
 const DECISION_AGE_MAX: Duration = Duration::from_millis(100);
-
-/// The key of the timer that notifies the process now driving an execution that this process has stored an
-/// attempt's outcome. The timer is set before the outcome is stored, and fires after `RESUME_WITHIN_MS` unless this
-/// process triggers it earlier.
-const RESUME_TIMER: &str = "go-on";
-const RESUME_WITHIN_MS: u64 = 5_000;
 
 /// The shutdown grace period for an in-flight append. If the append stores a start event, the effect is also sent,
 /// because otherwise its outcome would be unknown.
@@ -95,7 +96,7 @@ const APPEND_GRACE_PERIOD: Duration = Duration::from_secs(1);
 /// Drives an execution until shutdown, or until it is idle and `retire` confirms that no delivery is queued.
 pub async fn run(
     host: &Arc<Host>,
-    slots: &SlotStore,
+    (slots, servers): (&SlotStore, &Arc<ServerUsage>),
     aggregate: &AggregateId,
     mut wakes: mpsc::Receiver<WakeDelivery>,
     held: Deliveries,
@@ -106,6 +107,9 @@ pub async fn run(
         host,
         slots,
         capacity: capacity::Capacity::default(),
+        lookups: lookups::Lookups::new(Arc::clone(servers)),
+        guarded: repeats::Guarded::default(),
+        cancelled_calls: BTreeSet::new(),
         execution: Tracked::unloaded(host),
         speculative_state: None,
         aggregate: aggregate.clone(),
@@ -118,7 +122,6 @@ pub async fn run(
         armed: BTreeMap::new(),
         awaits_change_since: None,
         has_stored_outcome: false,
-        awaited_backup_for: None,
         token_secret: host.ambient.random_bytes(),
         wake_kind: "timer",
         is_traced: false,
@@ -145,6 +148,10 @@ struct Driver<'a> {
     host: &'a Arc<Host>,
     slots: &'a SlotStore,
     capacity: capacity::Capacity,
+    lookups: lookups::Lookups,
+    guarded: repeats::Guarded,
+    /// The steps whose tools this driver has told to stop.
+    cancelled_calls: BTreeSet<StepId>,
     aggregate: AggregateId,
     execution: Tracked<Execution>,
     /// The copy of the state that was last used to decide events ahead of storing them. Reusing it avoids copying
@@ -166,7 +173,6 @@ struct Driver<'a> {
     awaits_change_since: Option<Instant>,
     /// True if this process has stored an outcome since its last decision on the execution.
     has_stored_outcome: bool,
-    awaited_backup_for: Option<RunId>,
     /// The secret that completion tokens are derived from.
     token_secret: [u8; 32],
     /// The kind of the latest `Wake`, used as a metric label.
@@ -220,10 +226,12 @@ impl Driver<'_> {
                 }
             };
             self.held.expire(host.ack_wait);
-            if self.calls.is_idle() && short_sleep.is_none() && wakes.is_empty() {
+            let is_waiting = short_sleep.is_some() || self.lookups.server.is_waiting();
+            if self.calls.is_idle() && !is_waiting && wakes.is_empty() {
                 if let Some(state) = self.execution.state.valid_state() {
                     crate::lifting::resume_next(host, state).await?;
                     rollback::report_failure(host, &self.aggregate, state).await?;
+                    sessions::release(host, state).await;
                 }
                 failpoint::reach("before-acknowledge");
                 return Ok(ExitReason::Idle);
@@ -235,6 +243,7 @@ impl Driver<'_> {
                 Some(delivery) = wakes.recv() => self.accept_wake(delivery),
                 () = self.calls.next() => {}
                 () = self.questions.next() => {}
+                () = self.lookups.server.next() => {}
                 due = sleep(short_sleep) => self.due = self.due.max(Some(due)),
             }
         }
@@ -298,6 +307,7 @@ impl Driver<'_> {
         self.refresh().await?;
         let initial_version = self.execution.state.version();
         self.capacity.full.clear();
+        self.lookups.renew(self.host).await;
         if !self.is_traced {
             let state = self.execution.state.valid_state();
             let traceparent = state.and_then(|state| state.traceparent.clone());
@@ -316,16 +326,19 @@ impl Driver<'_> {
                     cause: corruption.to_string(),
                 });
             }
+            self.guard_rejections().await?;
             if self.store_question().await? || self.store_outcome().await? {
                 self.capacity.full.clear();
                 continue;
             }
             self.forward_answers().await?;
+            self.forward_cancellation().await?;
             self.held.expire(self.host.ack_wait);
             self.yield_to_others();
             if self.held.is_empty() {
                 // Another process is driving the execution. This one only stores the outcomes of attempts that it
                 // started.
+                self.lookups.server.abandon();
                 if self.has_stored_outcome {
                     self.wake_current_driver().await?;
                 }
@@ -335,6 +348,7 @@ impl Driver<'_> {
                 break;
             }
         }
+        self.settle_places().await?;
         self.settle_slots().await?;
         self.held.mark_considered();
         self.timers.clear();
@@ -358,88 +372,24 @@ impl Driver<'_> {
         }
     }
 
-    /// Stores the outcome of one attempt. Returns `false` if there is none.
-    async fn store_outcome(&mut self) -> Result<bool, ProcessingError> {
-        // Outcomes come before decisions: a failure must stop further starts, and a decision visits each running step.
-        self.calls.collect_finished();
-        let Some(finished) = self.calls.to_store().cloned() else {
-            return Ok(false);
-        };
-        let FinishedAttempt {
-            step,
-            attempt,
-            outcome,
-            span,
-        } = finished;
-        let batch = self.prepare_batch().await;
-        let now = self.decision_timestamp();
-        match attempt_outcome::finish_attempt(&self.execution.state, &step, attempt, &outcome, now)
-        {
-            Ok(event) => {
-                let cause = self.held.cause();
-                if cause.is_none() {
-                    // This process holds no unacknowledged delivery, so nothing would be redelivered if it crashed
-                    // right after storing the outcome. The timer keeps the execution from stalling.
-                    let timer = self.timer(
-                        RESUME_TIMER.to_owned(),
-                        self.last_event_time(),
-                        RESUME_WITHIN_MS,
-                    );
-                    self.host.journal.arm(&timer).await?;
-                }
-                failpoint::reach("before-end-stored");
-                let parent = span.or(cause.map(|cause| cause.parent));
-                let parent = parent.unwrap_or(Parent::Trace);
-                if let Some((cause, facts)) = batch {
-                    let stored = self
-                        .store_batch((event, parent), cause, &facts, now)
-                        .await?;
-                    if !stored.is_empty() {
-                        self.calls.mark_stored();
-                        self.has_stored_outcome = true;
-                        failpoint::reach("after-end-stored");
-                    }
-                    self.send_started(stored, cause, &facts).await?;
-                    return Ok(true);
-                }
-                let wake = cause.map(|cause| cause.wake);
-                let stored = self.append(event, wake, parent, now).await?;
-                if stored.is_some() {
-                    self.calls.mark_stored();
-                    self.has_stored_outcome = true;
-                    failpoint::reach("after-end-stored");
-                }
-            }
-            Err(refused) => {
-                // The rejection may be due to stale state. Reload, and discard the outcome only if the state has
-                // not changed.
-                let version = self.execution.state.version();
-                self.reload().await?;
-                if self.execution.state.version() == version {
-                    tracing::info!(
-                        %step, attempt, %refused,
-                        "attempt result rejected"
-                    );
-                    self.calls.mark_stored();
-                }
-            }
-        }
-        Ok(true)
-    }
-
     /// Decides and stores the next events. Returns `false` if there are none.
     async fn advance(&mut self) -> Result<bool, ProcessingError> {
         let facts = self.facts().await?;
         let now = self.decision_timestamp();
-        let state = &self.execution.state;
         failpoint::violate(self.host.service, &self.aggregate);
-        let events = self.decision_context().decide(state, &facts.catalogue, now);
+        let events = self
+            .decision_context()
+            .decide(&self.execution.state, &facts.catalogue, now);
         if events.is_empty() {
             return Ok(false);
+        }
+        if self.look_up(&events, &facts.catalogue).await? {
+            return Ok(true);
         }
         // Batching repeats the decision for each event, which takes quadratic time. Skip it when many steps are ready.
         let is_wide = events.len() > BATCH_EVENTS_MAX;
         let decided = Instant::now();
+        let state = &self.execution.state;
         let needs_slot = |event| capacity::needed_slot(state, event, &facts.catalogue).is_some();
         let is_limited = events.first().is_some_and(needs_slot);
         if self.host.journal.supports_batches() && is_fresh(&facts) && !is_wide && !is_limited {
@@ -520,39 +470,6 @@ impl Driver<'_> {
             .catalogue
             .confirm_since(earliest, at_least)
             .await?)
-    }
-
-    /// Wakes the execution's current driver after this process has stored an outcome. That driver may already be
-    /// idle although further events are due.
-    async fn wake_current_driver(&mut self) -> Result<(), ProcessingError> {
-        let timer = self.timer(RESUME_TIMER.to_owned(), self.last_event_time(), 0);
-        self.host.journal.arm(&timer).await?;
-        self.has_stored_outcome = false;
-        Ok(())
-    }
-
-    /// Returns the time of the latest known event.
-    fn last_event_time(&self) -> Timestamp {
-        let head = self.execution.state.head();
-        head.map_or(Timestamp::from_millis(0), |head| head.time)
-    }
-
-    /// Returns the causing `Wake` and the catalog, which are needed to store the next events in one batch with an
-    /// attempt's outcome.
-    ///
-    /// Batching is useful only if the journal combines several events into one commit. Returns `None` if another
-    /// process is driving the execution, if more outcomes are waiting, or if the catalog is not available within
-    /// [`FACTS_TIMEOUT`], because the outcome must not be delayed.
-    async fn prepare_batch(&self) -> Option<(CausingWake, ConfirmedCatalogue)> {
-        let is_stopping = self.host.shutdown.is_cancelled();
-        if is_stopping || !self.host.journal.supports_batches() || self.calls.has_more_to_store() {
-            return None;
-        }
-        let facts = timeout(FACTS_TIMEOUT, self.facts()).await.ok()?.ok();
-        let facts = facts.filter(is_fresh)?;
-        self.held.expire(self.host.ack_wait);
-        self.yield_to_others();
-        Some((self.held.cause()?, facts))
     }
 
     /// Releases each delivery that another process has used to take over an attempt. That process drives the

@@ -43,7 +43,7 @@ use crate::{
 
 /// The number of executions that one process drives concurrently. Each keeps its folded state and step inputs in
 /// memory, so this also bounds memory use.
-const DRIVERS_MAX: usize = 2048;
+pub const DRIVERS_MAX: usize = 2048;
 
 /// The hard limit, which includes executions woken by votes, cancellations and timers. These are exempt from
 /// `DRIVERS_MAX`.
@@ -66,6 +66,7 @@ struct DriverHandle {
 struct Fleet {
     host: Arc<Host>,
     slots: SlotStore,
+    servers: Arc<driver::ServerUsage>,
     drivers: Mutex<BTreeMap<AggregateId, DriverHandle>>,
     /// Notified when a driver exits.
     driver_exited: Notify,
@@ -77,6 +78,7 @@ pub async fn run(host: Arc<Host>, specs: [ConsumerSpec; 5]) -> Result<(), Unavai
     let fleet = Arc::new(Fleet {
         host: Arc::clone(&host),
         slots: SlotStore::new(),
+        servers: Arc::default(),
         drivers: Mutex::new(BTreeMap::new()),
         driver_exited: Notify::new(),
         stopped: CancellationToken::new(),
@@ -297,7 +299,7 @@ impl Fleet {
                 |wakes: &mpsc::Receiver<WakeDelivery>| fleet.remove_if_idle(&aggregate, wakes);
             let driving = driver::run(
                 &fleet.host,
-                &fleet.slots,
+                (&fleet.slots, &fleet.servers),
                 &aggregate,
                 receiver,
                 held,

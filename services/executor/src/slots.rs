@@ -46,6 +46,10 @@ const QUEUE_TIMER_MS: u64 = 30 * 24 * 60 * 60 * 1000;
 /// The interval of a limit's own timer.
 const INSPECTION_INTERVAL_MS: u64 = 15_000;
 
+/// The interval of the timer of [`Limit::backup`], and the number of executions that it wakes at once.
+const BACKUP_INTERVAL_MS: u64 = 1000;
+const BACKUP_WAKES_MAX: usize = 256;
+
 /// A limit in a workspace.
 pub struct Limit<'a> {
     pub workspace: &'a WorkspaceId,
@@ -62,6 +66,30 @@ impl<'a> Limit<'a> {
             max: max.unwrap_or(CALLS_MAX),
         };
         Self { workspace, limit }
+    }
+
+    /// Returns the limit whose queue waits for the backup. It has no slots.
+    pub fn backup(workspace: &'a WorkspaceId) -> Self {
+        Self {
+            workspace,
+            limit: ConcurrencyLimit::backup(),
+        }
+    }
+
+    /// Waits for the backup on behalf of the whole queue, and wakes the queue if its calls may be sent.
+    async fn await_backup(
+        &self,
+        host: &Host,
+        catalogue: &Catalogue,
+    ) -> Result<(), ProcessingError> {
+        let queue = self.queue(host, BACKUP_WAKES_MAX).await?;
+        if queue.is_empty() {
+            return Ok(());
+        }
+        if host.may_send_unrepeatable(self.workspace, catalogue).await {
+            self.wake(host, queue).await?;
+        }
+        Ok(host.journal.arm(&self.inspection(host)).await?)
     }
 
     /// Adds an execution to the end of the queue, unless it is already queued.
@@ -106,7 +134,12 @@ impl<'a> Limit<'a> {
     }
 
     fn inspection(&self, host: &Host) -> Timer {
-        self.timer(host, self.aggregate(), INSPECTION_INTERVAL_MS)
+        let after_ms = if self.limit.is_backup() {
+            BACKUP_INTERVAL_MS
+        } else {
+            INSPECTION_INTERVAL_MS
+        };
+        self.timer(host, self.aggregate(), after_ms)
     }
 
     fn aggregate(&self) -> AggregateId {
@@ -233,6 +266,9 @@ impl SlotStore {
     ) -> Result<(), ProcessingError> {
         let catalogue = host.catalogue.catalogue_since(Instant::now()).await?;
         let of = Limit::current(workspace, name, &catalogue);
+        if of.limit.is_backup() {
+            return of.await_backup(host, &catalogue).await;
+        }
         let mut abandoned = Vec::new();
         for holder in self.read(host, &of).await?.holders {
             // One holder's violated invariant must not stop the inspection, on which the whole queue depends.

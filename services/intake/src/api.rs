@@ -242,6 +242,7 @@ pub(crate) async fn dispatch_command(
         OperationName::TaskClose => execute(call, input, task::close).await,
         OperationName::ScheduleCreate => execute(call, input, schedule::create).await,
         OperationName::ScheduleDisable => execute(call, input, schedule::disable).await,
+        OperationName::BackupRequire => execute(call, input, crate::backup::require).await,
         OperationName::RetentionSet => execute(call, input, retention::set).await,
         OperationName::ErasureRequest => execute(call, input, erasure::request).await,
         OperationName::ErasureCancel => execute(call, input, erasure::cancel).await,

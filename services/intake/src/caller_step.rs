@@ -114,9 +114,11 @@ impl Authorization<'_> {
                 CallProgress::Started(_) if self.needs_another_confirmation()? => {
                     return self.decline().await;
                 }
-                CallProgress::Started(due) if self.request.claims && !has_awaited_backup => {
+                CallProgress::Started(_) if self.request.claims && !has_awaited_backup => {
                     has_awaited_backup = true;
-                    self.await_backup(due).await?;
+                    if !self.await_backup().await? {
+                        return self.withdraw().await.map(Some);
+                    }
                     continue;
                 }
                 CallProgress::Started(due) if self.request.claims && !self.is_held().await? => {
@@ -204,17 +206,23 @@ impl Authorization<'_> {
         Ok(())
     }
 
-    /// Waits until the backup has the start of a call that is unsafe to repeat, and then reads any cancellation.
-    async fn await_backup(&mut self, due: Timestamp) -> Result<(), Problem> {
+    /// Waits until the backup has the start of a call that is unsafe to repeat, and then reads any cancellation. Returns
+    /// whether the call may run. The executor offers it only while the backup works, so this rarely takes long.
+    async fn await_backup(&mut self) -> Result<bool, Problem> {
+        let host = &self.call.intake.host;
         let state = self.state()?;
-        if let Some(run) = state.run()
-            && let Some((step, _)) = intake::caller_step(state)
-            && run.repeat_needs_confirmation(step, state.rules)
-            && self.call.intake.host.await_backup(&step.id, due).await
-        {
-            self.history = commit_on_existing(self.call, self.id, |_, _| Ok(Vec::new())).await?;
+        let step = state.run().zip(intake::caller_step(state));
+        let is_unrepeatable =
+            step.is_some_and(|(run, it)| run.repeat_needs_confirmation(it.0, state.rules));
+        if !is_unrepeatable || !host.journal.has_external_backup().await {
+            return Ok(true);
         }
-        Ok(())
+        let catalogue = self.call.intake.latest_catalogue().await?;
+        let may_run = host
+            .may_send_unrepeatable(&state.workspace, &catalogue)
+            .await;
+        self.history = commit_on_existing(self.call, self.id, |_, _| Ok(Vec::new())).await?;
+        Ok(may_run)
     }
 
     async fn wait_for_change<'a>(
@@ -423,7 +431,12 @@ impl Authorization<'_> {
             self.response(CallDecision::Denied, &denial_reason(state))
         };
         let collect = |state: &_, now| {
-            intake::report_caller(state, CallerState::Collected, self.call.actor(), now)
+            intake::report_caller(
+                state,
+                (CallerState::Collected, None),
+                self.call.actor(),
+                now,
+            )
         };
         if self.request.claims {
             commit_on_existing(self.call, id, collect).await?;

@@ -85,6 +85,7 @@ pub(crate) async fn submit(
         deadline_at: input.deadline_at,
         repeats: None,
         epoch: None,
+        request_id: input.request_id,
         confirmation: None,
         schedule: None,
     };

@@ -26,6 +26,7 @@
 //! * [`error_response`]: converts rejections and failures to responses
 
 mod api;
+mod backup;
 mod call;
 mod caller_step;
 pub mod cloud_event;

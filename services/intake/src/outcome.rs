@@ -21,7 +21,7 @@ use crate::{call::Call, history::History};
 /// The result of a request according to a history, or `None` if there is no result yet.
 pub(crate) type Outcome<T> = Option<Result<T, Problem>>;
 
-/// The reader of one aggregate. Consecutive waits of a request share it, because the broker creates a consumer for each.
+/// The reader of one aggregate. Consecutive waits of a request share it, because a long wait can need its own consumer.
 #[derive(Default)]
 pub(crate) struct Reader<'a> {
     tail: Option<Box<dyn Tail>>,
@@ -97,7 +97,7 @@ impl Call<'_> {
         let following = async {
             reader.count_toward(waits).await?;
             if reader.tail.is_none() {
-                let scope = Scope::Aggregate(aggregate.clone());
+                let scope = Scope::Outcome(aggregate.clone());
                 let tail = self.intake.journal().tail(&history.position(), scope).await;
                 reader.tail = tail.inspect_err(|error| {
                     tracing::warn!(reason = format_error_chain(error), %aggregate, "cannot wait for an outcome");

@@ -5,6 +5,8 @@
 //! is derived from its number. The latest one can therefore be found from the log alone, and every replica finds
 //! the same one.
 
+mod outdated;
+
 use contracts::{
     canonical::Digest,
     ids::ExecutionId,
@@ -95,6 +97,9 @@ pub(crate) async fn submit(
                 call.actor().owns(state.requester()) && intake::is_joinable(state, join, now)
             };
             if state.as_ref().map_or(true, |it| is_joinable(it)) {
+                if Box::pin(outdated::withdraw(call, &history)).await? {
+                    continue;
+                }
                 return joined(history, id(latest));
             }
             let own = state.ok().filter(|it| call.actor().owns(it.requester()));
@@ -246,11 +251,19 @@ pub(crate) async fn report(
     call: &Call<'_>,
     input: CallerReportInput,
 ) -> Result<CallerReportOutput, Problem> {
+    let request_id = input.request_id.as_ref();
     let history = commit_on_existing(call, input.execution_id, |state, now| {
-        intake::report_caller(state, input.state, call.actor(), now)
+        intake::report_caller(state, (input.state, request_id), call.actor(), now)
     })
     .await?;
+    let first = history
+        .state()
+        .valid_state()
+        .and_then(|it| it.intent.request_id.as_ref());
     Ok(CallerReportOutput {
+        is_first_request: first
+            .is_some_and(|it| Some(it) == request_id)
+            .then_some(true),
         execution_id: input.execution_id,
         status: status(&history),
         position: Some(history.position()),

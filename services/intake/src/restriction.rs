@@ -7,10 +7,14 @@ use contracts::{operations::WARNING_HEADER, registry::OperationName};
 
 use crate::call::Call;
 
-/// Cancellations and rejections are absent, because a restore holds their executions for a review.
-const RESTRICTIONS: [OperationName; 11] = [
+const RESTRICTIONS: [OperationName; 16] = [
     OperationName::ErasureCancel,
     OperationName::ErasureRequest,
+    OperationName::ExecutionAbort,
+    OperationName::ExecutionCancel,
+    OperationName::ExecutionCancelMany,
+    OperationName::ExecutionReject,
+    OperationName::ExecutionShutdown,
     OperationName::HoldPlace,
     OperationName::PolicyActivate,
     OperationName::PrincipalChange,

@@ -31,6 +31,7 @@ pub(crate) struct Intake {
     pub quotas: Quotas,
     pub queue: Queue,
     pub repetitions: Repetitions,
+    pub evaluator: policy::verifier::PolicyEvaluator,
     /// The version of the principals file that this process last recorded.
     pub recorded_principals: Mutex<Option<Arc<Declarations>>>,
 }
@@ -46,6 +47,7 @@ impl Intake {
             quotas,
             queue: Queue::default(),
             repetitions: Repetitions::default(),
+            evaluator: policy::verifier::PolicyEvaluator::default(),
             recorded_principals: Mutex::default(),
             host,
             authenticator,

@@ -139,7 +139,7 @@ async fn follow(
         });
         has_shipped.send_replace(has_storage);
         for request in waiting.drain(..) {
-            // Without a response, the executor continues after its time limit.
+            // Without a response, the executor treats the backup as behind.
             let _ = request.respond(Reply::default()).await;
         }
         if has_storage && requests.is_none() {
@@ -215,10 +215,7 @@ impl Lag {
             }
             if self.prints && !self.is_printed && lag >= OUTAGE {
                 self.is_printed = true;
-                print(
-                    "has stalled, so a restore would lose new work: see `controlplane backup --status`, or stop all work \
-                     with `hold place --all`",
-                );
+                print("has stalled, so a restore would lose new work: see `controlplane status`");
             }
         }
     }

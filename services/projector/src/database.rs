@@ -43,7 +43,7 @@ const PAGE_BYTES: u32 = 8192;
 
 /// The version of the projection logic that derives rows from events. Increment it whenever that logic changes.
 /// When a database is opened, rows from a different version are deleted and rebuilt from the log.
-const PROJECTION_VERSION: i64 = 22;
+const PROJECTION_VERSION: i64 = 23;
 
 /// The statements that delete every row whose content depends on [`PROJECTION_VERSION`].
 const CLEAR_STATEMENTS: [&str; 27] = [
@@ -282,6 +282,7 @@ fn migrations() -> Migrator {
         "0024_policy_messages",
         "0025_summaries",
         "0026_erasures",
+        "0027_caller_requests",
     ];
     let migrations = (1..).zip(files).map(|(version, (name, sql))| {
         Migration::new(

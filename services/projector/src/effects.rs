@@ -15,7 +15,7 @@ use contracts::{
         executor::{EffectOutcome, FailureCode},
         intake::{Resolution, StepResolved},
     },
-    facts::StepFacts,
+    facts::{StepFacts, facts_digest},
     ids::{PrincipalId, StepId},
     manifest::Effect,
     operations::approval::AlikeStatus,
@@ -178,7 +178,7 @@ impl Effects {
         };
         let step = sources.state.effective(id);
         if step.is_none_or(|it| it.planned.batch.is_none()) {
-            self.set_waiting(id, sources.identify(facts, &inputs), at);
+            self.set_waiting(id, sources.identify(id, facts, &inputs), at);
             return;
         }
         let items = item_inputs(&inputs).iter().enumerate();
@@ -188,7 +188,7 @@ impl Effects {
             };
             let is_tracked = self.steps.get(&item).is_some_and(|it| it.state.is_some());
             if !is_tracked && !self.dropped.contains(&item) {
-                self.set_waiting(&item, sources.identify(facts, inputs), at);
+                self.set_waiting(&item, sources.identify(id, facts, inputs), at);
             }
         }
     }
@@ -211,7 +211,7 @@ impl Effects {
         if facts.effect == Effect::Read {
             self.finish_step(id, None);
         } else if let Some(inputs) = sources.inputs(id) {
-            let step = self.track(id, sources.identify(facts, &inputs));
+            let step = self.track(id, sources.identify(id, facts, &inputs));
             step.state = Some((AlikeStatus::Started, at));
         }
     }
@@ -350,14 +350,16 @@ impl<'a> Sources<'a> {
     }
 
     /// Uses the newest rules and the active policy for every step, so that old and new requests are comparable.
-    fn identify(self, facts: &StepFacts, inputs: &Value) -> Identity {
+    fn identify(self, id: &StepId, facts: &StepFacts, inputs: &Value) -> Identity {
         let workspace = &self.state.workspace;
         let active = self.catalogue.active_policy(workspace);
         let settings = active.map(|it| &it.bundle.tasks);
         let action = Action::of(facts, workspace, self.catalogue, settings);
+        let owner = self.state.account_owner(id, self.catalogue);
+        let of_account = |key: Digest| owner.as_ref().map_or(key, |it| facts_digest(&(key, it)));
         Identity {
-            same: action.same_key(inputs),
-            similar: action.similar_key(Rules::NEWEST, inputs, None),
+            same: of_account(action.same_key(inputs)),
+            similar: of_account(action.similar_key(Rules::NEWEST, inputs, None)),
             is_read: facts.effect == Effect::Read,
         }
     }

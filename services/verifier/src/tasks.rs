@@ -11,7 +11,8 @@ use std::{
 
 use async_trait::async_trait;
 use contracts::{
-    event::Event, ids::ExecutionId, record::Cause, subject::AggregateId, time::Timestamp,
+    event::Event, ids::ExecutionId, plan::Status, record::Cause, subject::AggregateId,
+    time::Timestamp,
 };
 use domain::{
     catalogue::Catalogue,
@@ -33,7 +34,7 @@ use host::{
     tracked::Tracked,
     write::{WriteError, Writer},
 };
-use journal::history::LoadError;
+use journal::history::{LoadError, ReadConsistency};
 use policy::verifier::{PolicyEvaluator, executions::Decision};
 use telemetry::trace::event_span::Parent;
 
@@ -185,7 +186,7 @@ async fn finished_results(
             if own == Some(id) {
                 return Ok(results_in(request.state));
             }
-            load(request, id).await.map(|it| results_in(&it))
+            load_awaited(request, id).await.map(|it| results_in(&it))
         });
     }
     let mut results: Vec<_> = stream::iter(loads)
@@ -208,6 +209,25 @@ async fn inspect_steps(
         inspected.extend(own.map(|it| (it.clone(), inspect(it, &execution))));
     }
     Ok(inspected)
+}
+
+/// Like [`load`], but takes any replica's word for an execution that has completed, as most awaited ones have.
+async fn load_awaited(request: Request<'_>, id: ExecutionId) -> Result<Execution, LoadError> {
+    let Request { host, task, .. } = request;
+    let aggregate = AggregateId::execution(task.workspace().clone(), id);
+    let mut tracked = Tracked::<Execution>::unloaded(host);
+    let is_loaded = tracked
+        .load(host, &aggregate, ReadConsistency::Nearest)
+        .await
+        .is_ok();
+    let has_completed = tracked
+        .state
+        .valid_state()
+        .is_some_and(|it| it.status() == Status::Completed);
+    if is_loaded && (has_completed || tracked.catch_up(host, &aggregate).await.is_ok()) {
+        return Ok(tracked.state);
+    }
+    load(request, id).await
 }
 
 /// Loads another execution of the task. A corrupt one has no result to trust, and is treated as missing.

@@ -7,11 +7,15 @@ from the tool's own record. Exit code 0: every cell passed; 1: one failed.
 
 import sys
 import tempfile
+from collections.abc import Callable
+from functools import partial
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).with_suffix("")))
 sys.path.append(str(Path(__file__).resolve().parents[1] / "chaos"))
 
+import bursts
+from call_promises import no_repeat_without_a_person, nothing_after_a_stop, one_outcome, runs_as_approved
 from deployments import DEPLOYMENTS, Deployment
 from harness import expect, run_parts
 from routes import ROUTES
@@ -19,39 +23,57 @@ from rule_promises import same_verdict, stricter_at_once
 from table import Table
 from tools import options
 
+# The second promise comes last, because it leaves an edit incomplete.
 PROMISES = {
-    "1. For the same caller and history, a rule gives the same verdict and reason": same_verdict,
-    "2. A stricter rule applies at once": stricter_at_once,
+    1: ("For the same caller and history, a rule gives the same verdict and reason", same_verdict),
+    3: ("Nothing more is sent once a hold, revocation or cancellation has returned", nothing_after_a_stop),
+    4: ("A message that may have been sent is not repeated without a person", no_repeat_without_a_person),
+    5: ("What runs is what was approved", runs_as_approved),
+    6: ("The caller, the log and the console state the same outcome, and it is true", one_outcome),
+    2: ("A stricter rule applies at once", stricter_at_once),
 }
+ABOUT_CALLS = (3, 4, 5, 6)
 
 
-def check(site: Deployment, names: list[str]) -> None:
+def check(site: Deployment, names: list[str], promises: list[int]) -> None:
     routes = {name: ROUTES[name](site) for name in names}
     failures = 0
-    for title, promise in PROMISES.items():
+    for number in promises:
+        title, promise = PROMISES[number]
         table = Table(site, routes)
         promise(table)
-        print(title)
+        print(f"{number}. {title}")
         for name in names:
             wrong = table.failures.get(name, [])
-            result = "FAILED" if wrong else "passed"
+            exemption = table.exemptions.get(name)
+            result = f"does not apply: {exemption}" if exemption else "FAILED" if wrong else "passed"
             print(f"  {name:<12} {result}", *wrong, sep="\n    ", flush=True)
             failures += bool(wrong)
     expect(not failures, f"{failures} cells failed")
     site.run("controlplane", "replay", "--all")
 
 
+def check_during_bursts(site: Deployment, names: list[str], promises: list[int]) -> None:
+    with bursts.in_background(site):
+        check(site, names, promises)
+
+
 def main() -> int:
     parser = options(__doc__)
     parser.add_argument("deployment", choices=DEPLOYMENTS)
     parser.add_argument("--route", action="append", choices=ROUTES, help="check only this route; repeatable")
+    parser.add_argument("--promise", action="append", type=int, choices=PROMISES, help="check only this promise")
+    parser.add_argument("--burst", action="store_true", help="check bursts, and the promises about calls during them")
     chosen = parser.parse_args()
+    routes = chosen.route or list(ROUTES)
+    promises = chosen.promise or list(ABOUT_CALLS if chosen.burst else PROMISES)
     with tempfile.TemporaryDirectory(prefix="promises-") as root:
         site = DEPLOYMENTS[chosen.deployment](chosen.binaries.resolve(), Path(root).resolve())
-        parts = [
-            ("the project is deployed", site.deploy),
-            ("the promises hold, and the log replays", lambda: check(site, chosen.route or list(ROUTES))),
-        ]
+        parts: list[tuple[str, Callable[[], None]]] = [("the project is deployed", site.deploy)]
+        if chosen.burst:
+            parts.append(("a burst waits instead of failing", partial(bursts.each_call_runs_once, site)))
+        run = check_during_bursts if chosen.burst else check
+        parts.append(("the promises hold, and the log replays", partial(run, site, routes, promises)))
         return 0 if run_parts(parts, site.processes) else 1
 
 

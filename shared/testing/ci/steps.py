@@ -175,6 +175,8 @@ def end_to_end() -> list[Check]:
               "*/check/asyncapi.mjs", "*/check/schemathesis.toml", "*/check/requirements.txt", "*/check/package*.json"),
         check("promises", f"{CHECK}/promises.py up", *promised),
         check("promises-services", f"{CHECK}/promises.py services", *promised, "deploy/ingress/*"),
+        check("bursts", f"{CHECK}/promises.py up --burst", *agents, "services/executor/src/*"),
+        check("bursts-services", f"{CHECK}/promises.py services --burst", *agents, "services/executor/src/*"),
         check("recovery", "python3 shared/testing/chaos/recovery.py", *chaos, local, "shared/runtime/storage/*",
               "shared/tools/ops/src/*", "services/projector/src/backup.rs", needs=("seaweedfs",)),
         check("frameworks", f"{CHECK}/frameworks.py", *agents, sdk, "deploy/demo/local-tools/*"),

@@ -10,8 +10,9 @@
 //!
 //! * [`wire`]: the format of calls and replies
 //! * [`chunks`]: calls and replies that are too large for one message
-//! * [`serve`]: the main loop
+//! * [`serve`]: the main loop; [`dispatcher`]: what happens to each call
 //! * [`waiting`]: calls that wait for room, and the time within which a call must start
+//! * [`cancellations`]: calls that the control plane no longer wants
 //! * [`progress`]: progress reports for running calls
 //! * [`requester`](mod@requester): who made a call; [`questions`]: requests for their input
 //! * [`path_bounds()`]: the folders that rules name for a call
@@ -22,8 +23,10 @@
 //! * [`answers`]: the bounded reply cache
 
 mod answers;
+mod cancellations;
 mod check_in;
 mod chunks;
+mod dispatcher;
 mod link;
 mod markers;
 mod path_bounds;
@@ -36,6 +39,7 @@ pub mod shared_entries;
 mod waiting;
 pub mod wire;
 
+pub use cancellations::cancelled;
 pub use check_in::{Access, CheckInError};
 pub use contracts::{canonical::decimal, events::executor::Unavailable, step_error::StepError};
 pub use link::{Tls, Unanswered};

@@ -8,6 +8,9 @@ use crate::{ServeError, Worker};
 
 const INTAKE_INBOX: &str = "_INBOX_intake.";
 
+/// A request can stay open while its call is queued, so this exceeds the queued calls of many executors.
+const REQUESTS_MAX: usize = 16_384;
+
 impl Worker {
     /// Responds to requests from intake and the executor on `cp.skill.<workspace>.<name>.<token>` until `shutdown`
     /// completes. One worker of the entry point receives each request.
@@ -27,7 +30,7 @@ impl Worker {
         let requests = self.subscribe(subject.clone()).await?;
         requests
             .take_until(shutdown)
-            .for_each_concurrent(self.limits.calls_max, |request| {
+            .for_each_concurrent(REQUESTS_MAX, |request| {
                 self.respond(&subject, request, &handler)
             })
             .await;

@@ -1,26 +1,16 @@
 //! The main loop of a worker.
 
-use std::{collections::HashMap, future::Future, pin::pin, sync::Arc};
+use std::{pin::pin, sync::Arc};
 
-use async_nats::{Message, Subject};
-use bytes::Bytes;
-use contracts::step_error::StepError;
+use contracts::{cancellation, presence};
 use futures::{FutureExt as _, StreamExt as _};
 use serde_json::Value;
-use tokio::{
-    task::{Id, JoinError, JoinSet},
-    time::Instant,
-};
 
 use crate::{
-    answers::{Answers, Next},
     chunks::Channel,
+    dispatcher::Dispatcher,
     link::{Link, Tls, Unanswered},
-    path_bounds::{self, PATH_BOUNDS},
-    questions,
-    requester::{self, REQUESTER},
-    waiting::{self, Arrival, Waiting},
-    wire::{Accepts, Call, Failure, IDEMPOTENCY_KEY, READS_ONLY, Reply, Request, Response, header},
+    wire::{Call, Failure, Reply, Request, Response},
 };
 
 /// Limits on a worker's memory use and concurrency.
@@ -127,6 +117,14 @@ impl Worker {
         self
     }
 
+    /// Returns a worker on the same connection, with another [`Limits::calls_max`].
+    #[must_use]
+    pub fn with_calls_max(&self, calls_max: usize) -> Self {
+        let mut worker = self.clone();
+        worker.limits.calls_max = calls_max;
+        worker
+    }
+
     /// Returns a progress reporter for calls to the entry point `nats:<name>`.
     pub fn progress(&self, workspace: &str, name: &str) -> crate::Progress {
         crate::Progress::new(self.link.client.clone(), workspace, name)
@@ -193,6 +191,12 @@ impl Worker {
         // Subscribe to the subject for large calls first. Otherwise, the worker would briefly appear not to
         // support them.
         let mut offers = self.subscribe(channel.offers()).await?;
+        let mut controls = futures::stream::select(
+            self.subscribe_alone(&subject, cancellation::SUBJECT_TOKEN)
+                .await?,
+            self.subscribe_alone(&subject, presence::SUBJECT_TOKEN)
+                .await?,
+        );
         let mut calls = self.subscribe(subject.clone()).await?;
         if let Err(error) = self.link.flush().await {
             // Keep serving, because the client resubscribes as soon as it reconnects.
@@ -200,16 +204,7 @@ impl Worker {
         }
         tracing::info!(subject, "serving");
 
-        let mut dispatcher = Bench {
-            channel,
-            workspace: workspace.to_owned(),
-            handler: Arc::new(handler),
-            answers: Answers::new(&self.limits),
-            waiting: Waiting::default(),
-            uploads: JoinSet::new(),
-            at_work: JoinSet::new(),
-            keys: HashMap::new(),
-        };
+        let mut dispatcher = Dispatcher::new(channel, workspace, handler, &self.limits);
         let calls_max = self.limits.calls_max;
         let mut shutdown = pin!(shutdown);
         loop {
@@ -218,6 +213,7 @@ impl Worker {
             tokio::select! {
                 biased;
                 () = &mut shutdown => break,
+                Some(message) = controls.next() => dispatcher.control(&message).await,
                 Some(finished) = dispatcher.at_work.join_next_with_id() => dispatcher.end(finished),
                 Some(arrival) = dispatcher.waiting.next(has_room) => dispatcher.begin(arrival).await,
                 Some(upload) = dispatcher.uploads.join_next() => dispatcher.uploaded(upload),
@@ -253,8 +249,11 @@ impl Worker {
                 None => break,
             }
         }
-        while let Some(finished) = dispatcher.at_work.join_next_with_id().await {
-            dispatcher.end(finished);
+        while !dispatcher.at_work.is_empty() {
+            tokio::select! {
+                Some(finished) = dispatcher.at_work.join_next_with_id() => dispatcher.end(finished),
+                Some(message) = controls.next() => dispatcher.control(&message).await,
+            }
         }
         // After this flush, the connection can be dropped without losing a reply.
         let flushed = self.link.flush().await;
@@ -266,6 +265,17 @@ impl Worker {
         Ok(())
     }
 
+    /// Only one worker has the call, so this joins no queue group.
+    async fn subscribe_alone(
+        &self,
+        calls: &str,
+        token: &str,
+    ) -> Result<async_nats::Subscriber, ServeError> {
+        let subject = format!("{calls}.{token}");
+        let subscribed = self.link.client.subscribe(subject.clone()).await;
+        subscribed.map_err(|source| ServeError::Subscribe { subject, source })
+    }
+
     pub(crate) async fn subscribe(
         &self,
         subject: String,
@@ -275,216 +285,5 @@ impl Worker {
         subscribed
             .await
             .map_err(|source| ServeError::Subscribe { subject, source })
-    }
-}
-
-/// A large call with its reply subject, or `None` if it did not arrive completely.
-type Upload = Option<(Message, Subject)>;
-
-/// The running calls and the cached replies of earlier ones.
-struct Bench<H> {
-    channel: Arc<Channel>,
-    workspace: String,
-    handler: Arc<H>,
-    answers: Answers,
-    waiting: Waiting,
-    uploads: JoinSet<Upload>,
-    /// Each task returns the encoded reply if its call succeeded.
-    at_work: JoinSet<Option<Bytes>>,
-    keys: HashMap<Id, String>,
-}
-
-impl<H, A> Bench<H>
-where
-    H: Fn(Request) -> A + Send + Sync + 'static,
-    A: Future<Output = Response> + Send + 'static,
-{
-    fn take(&mut self, message: Message) {
-        if let Some(reply_to) = self.channel.caller(&message, &self.channel.subject) {
-            self.waiting.add(message, reply_to);
-        }
-    }
-
-    /// Starts receiving a large call, unless its key is already known, in which case the body is not needed.
-    fn offered(&mut self, offer: Message) {
-        let Some(reply_to) = self.channel.caller(&offer, &self.channel.offers()) else {
-            return;
-        };
-        let channel = Arc::clone(&self.channel);
-        let accepts = Accepts::of(&offer);
-        let known = header(&offer, IDEMPOTENCY_KEY).and_then(|key| self.answers.known(key));
-        self.uploads.spawn(async move {
-            match known {
-                Some(Next::Repeat(bytes)) => channel.send(reply_to, bytes, accepts).await,
-                Some(Next::SayInProgress) => {
-                    answer(&channel, reply_to, Reply::InProgress(true).into(), accepts).await;
-                }
-                Some(Next::Act) | None => match channel.receive(offer, reply_to).await {
-                    Ok(call) => return Some(call),
-                    Err(error) => tracing::warn!(%error, "failed to receive a large call"),
-                },
-            }
-            None
-        });
-    }
-
-    fn uploaded(&mut self, upload: Result<Upload, JoinError>) {
-        if let Ok(Some((message, reply_to))) = upload {
-            self.waiting.add(message, reply_to);
-        }
-    }
-
-    async fn begin(&mut self, arrival: Arrival) {
-        let Arrival {
-            message,
-            reply_to,
-            start_by,
-        } = arrival;
-        let message = &message;
-        let accepts = Accepts::of(message);
-        let channel = Arc::clone(&self.channel);
-        let call = match Call::read(message, &self.workspace) {
-            Ok(call) => call,
-            Err(error) => {
-                tracing::warn!(subject = %message.subject, %error, "refused");
-                let failure = Failure::of(StepError::InvalidRequest, error.to_string());
-                answer(&channel, reply_to, Reply::Error(failure).into(), accepts).await;
-                return;
-            }
-        };
-        match self.answers.begin(&call.idempotency_key) {
-            Next::Act if call.is_overdue() => {
-                // Send no reply, because any reply could be wrong: an earlier call with this key may have produced
-                // the effect.
-                let Call {
-                    idempotency_key,
-                    deadline,
-                    ..
-                } = &call;
-                tracing::warn!(
-                    key = idempotency_key,
-                    deadline,
-                    "skipping a call whose deadline has passed: the caller has stopped waiting, or this \
-                     machine's clock is ahead"
-                );
-                self.answers.forget(idempotency_key);
-            }
-            Next::Act if Instant::now() >= start_by => {
-                self.answers.forget(&call.idempotency_key);
-                answer(&channel, reply_to, waiting::busy(), accepts).await;
-            }
-            Next::Act => {
-                let key = call.idempotency_key.clone();
-                let reads_only = header(message, READS_ONLY).and_then(|it| it.parse().ok());
-                let request = Request { call, reads_only };
-                let work = work(
-                    channel,
-                    Arc::clone(&self.handler),
-                    request,
-                    reply_to,
-                    accepts,
-                );
-                let work = REQUESTER.scope(requester::read(message), work);
-                let work = PATH_BOUNDS.scope(path_bounds::read(message), work);
-                let work = waiting::with_start_by(start_by, work);
-                self.keys.insert(self.at_work.spawn(work).id(), key);
-            }
-            Next::SayInProgress => {
-                answer(&channel, reply_to, Reply::InProgress(true).into(), accepts).await;
-            }
-            Next::Repeat(bytes) => {
-                // A chunked transfer must not block the loop.
-                self.at_work.spawn(async move {
-                    channel.send(reply_to, bytes, accepts).await;
-                    None
-                });
-            }
-        }
-    }
-
-    /// Starts or returns every waiting call.
-    async fn begin_all(&mut self, calls_max: usize) {
-        while !self.waiting.is_empty() {
-            let has_room = self.at_work.len() < calls_max;
-            tokio::select! {
-                biased;
-                Some(finished) = self.at_work.join_next_with_id() => self.end(finished),
-                Some(arrival) = self.waiting.next(has_room) => self.begin(arrival).await,
-            }
-        }
-    }
-
-    fn end(&mut self, finished: Result<(Id, Option<Bytes>), JoinError>) {
-        let (id, answer) = match finished {
-            Ok((id, answer)) => (id, answer),
-            Err(error) => {
-                // The call gets no reply. Its caller times out, which correctly leaves the outcome unknown.
-                tracing::error!(%error, "a call handler terminated unexpectedly");
-                (error.id(), None)
-            }
-        };
-        if let Some(key) = self.keys.remove(&id) {
-            match answer {
-                Some(answer) => self.answers.succeeded(key, answer),
-                None => self.answers.forget(&key),
-            }
-        }
-    }
-}
-
-/// Runs the handler and replies to the call. Returns the encoded reply for caching, unless it is a failure.
-async fn work<H, A>(
-    channel: Arc<Channel>,
-    handler: Arc<H>,
-    request: Request,
-    mut reply_to: Subject,
-    accepts: Accepts,
-) -> Option<Bytes>
-where
-    H: Fn(Request) -> A,
-    A: Future<Output = Response>,
-{
-    let call = &request.call;
-    let key = call.idempotency_key.clone();
-    let action = format!("{}/{}", call.skill, call.action);
-    let attempt = call.attempt;
-    let handling = Box::pin(handler(request));
-    let response = if accepts.questions {
-        questions::relay(&channel, &mut reply_to, handling).await
-    } else {
-        handling.await
-    };
-    let (code, is_failure) = match &response.reply {
-        Reply::Output(_) => ("ok", false),
-        Reply::Accepted(_) => ("accepted", false),
-        Reply::InProgress(_) => ("in progress", true),
-        Reply::Error(failure) => (failure.code.as_str(), true),
-    };
-    tracing::info!(action, key, attempt, code, "answered");
-    let encoded = answer(&channel, reply_to, response, accepts).await;
-    if is_failure { None } else { encoded }
-}
-
-async fn answer(
-    channel: &Channel,
-    reply_to: Subject,
-    response: Response,
-    accepts: Accepts,
-) -> Option<Bytes> {
-    let encoded = if accepts.native {
-        response.encode()
-    } else {
-        response.reply.encode()
-    };
-    drop(response);
-    match encoded {
-        Ok(bytes) => {
-            channel.send(reply_to, bytes.clone(), accepts).await;
-            Some(bytes)
-        }
-        Err(error) => {
-            tracing::error!(%error, "failed to serialize a reply as JSON");
-            None
-        }
     }
 }

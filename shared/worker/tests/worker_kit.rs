@@ -10,6 +10,8 @@
 mod links;
 #[path = "worker_kit/reloads.rs"]
 mod reloads;
+#[path = "worker_kit/stops.rs"]
+mod stops;
 
 use std::sync::{
     Arc,
@@ -36,7 +38,7 @@ authorization {
     { user: executor, password: secret, permissions: { publish: "cp.skill.>", subscribe: "_INBOX_executor.>" } }
     { user: other, password: secret }
     { user: worker, password: secret, permissions: {
-        subscribe: "cp.skill.demo.*", publish: { deny: ">" }, allow_responses: { max: 1, expires: "10m" } } }
+        subscribe: "cp.skill.demo.>", publish: { deny: ">" }, allow_responses: { max: 1, expires: "10m" } } }
   ]
 }
 "#;

@@ -84,7 +84,14 @@ impl Api {
             Err(reason) => return failed(StepError::InvalidInput, reason),
         };
         let secrets = operation.connection.secrets();
-        match operation.attempt(&request, Instant::now() + within).await {
+        let result = tokio::select! {
+            result = operation.attempt(&request, Instant::now() + within) => result,
+            // Closing the connection would not stop a write, and would only hide its outcome.
+            () = worker::cancelled(), if operation.action.is_safe() => {
+                return failed(StepError::ToolCancelled, "the request was aborted".to_owned());
+            }
+        };
+        match result {
             Ok(received) => {
                 outcome::classify_response(&received, &operation.action, &call.inputs, secrets)
             }

@@ -4,7 +4,7 @@
 //! * `exchange`: the messages of one call; `tasks` and `subscriptions`: work that outlasts a request
 //! * [`open_error`]: why a connection failed; `request`: builds requests
 //! * `task_marks`: the tools that require a task; `subscribers`: the subscribed resources of a connection
-//! * `turns`: which calls may run at the same time
+//! * `queue`: which calls run at the same time
 //! * `client`: responds to the server's requests; `routing`: finds the call that a message belongs to
 //! * `endpoint`: starts or connects to a server; `http_client`: handles credentials and lost sessions over HTTP
 //! * [`digest`]: detects a tool that has changed
@@ -24,6 +24,7 @@ pub mod native;
 pub mod numbers;
 pub mod open_error;
 mod outcome;
+mod queue;
 mod request;
 mod routing;
 mod sessions;
@@ -32,7 +33,6 @@ mod subscribers;
 mod subscriptions;
 mod task_marks;
 mod tasks;
-mod turns;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -43,7 +43,12 @@ use std::{
     time::Duration,
 };
 
-use contracts::{ids::ActionName, step_error::StepError};
+use contracts::{
+    canonical::Digest,
+    ids::ActionName,
+    server_queue::{TurnCommand, TurnRequest, WAIT_MAX},
+    step_error::StepError,
+};
 use tokio::{
     sync::{Mutex, mpsc},
     time::{Instant, sleep, timeout},
@@ -55,9 +60,9 @@ use self::{
     endpoint::Endpoint,
     exchange::Exchange,
     open_error::OpenError,
+    queue::{Need, Queue, Turn},
     routing::Listener,
     sessions::{Session, SessionPool},
-    turns::SessionTurns,
 };
 use crate::{
     BUSY_WAIT,
@@ -75,8 +80,7 @@ pub struct Server {
     pub(crate) sessions: Arc<SessionPool>,
     is_personal: bool,
     actions: BTreeMap<ActionName, McpAction>,
-    /// Held during an exclusive call in any session. Waiting calls acquire it in arrival order.
-    exclusive: Arc<Mutex<()>>,
+    queue: Arc<Queue>,
     /// The actions whose tools differed from the signed ones when they were last compared.
     changed: Mutex<BTreeSet<ActionName>>,
 }
@@ -88,7 +92,7 @@ impl Server {
             sessions: Arc::new(SessionPool::new(endpoint, is_personal)),
             is_personal,
             actions: tools.actions,
-            exclusive: Arc::default(),
+            queue: Arc::default(),
             changed: Mutex::default(),
         })
     }
@@ -100,7 +104,7 @@ impl Server {
             sessions: Arc::clone(&self.sessions),
             is_personal: self.is_personal,
             actions,
-            exclusive: Arc::clone(&self.exclusive),
+            queue: Arc::clone(&self.queue),
             changed: Mutex::default(),
         }
     }
@@ -165,13 +169,19 @@ impl Server {
         };
         let deadline = Instant::now() + within;
         let sending = async {
-            let lease = self
-                .sessions
-                .lease(worker::requester().as_ref(), account)
-                .await?;
+            let requester = worker::requester();
+            let need = self.need(
+                &call.action,
+                &call.idempotency_key,
+                requester.as_ref().map(|it| it.session),
+            );
+            // Leave at least half of the call's time for the tool.
+            let until = worker::start_by().min(deadline - within / 2);
+            let turn = self.queue.take(need, until).await?;
+            let lease = self.sessions.lease(requester.as_ref(), account).await?;
             let mut response = self
                 .send(
-                    &lease.session,
+                    (&lease.session, &turn),
                     mcp_action,
                     call,
                     is_read,
@@ -203,6 +213,36 @@ impl Server {
         response
     }
 
+    /// Handles a request about a call that has not been sent yet. Returns whether it has its turn.
+    pub async fn queue_call(&self, request: &TurnRequest) -> bool {
+        let key = &request.idempotency_key;
+        let need = self.need(request.action.as_str(), key, Some(request.session));
+        match request.command {
+            TurnCommand::Join => self.queue.reserve(need, Duration::ZERO).await,
+            TurnCommand::Wait => self.queue.reserve(need, WAIT_MAX).await,
+            TurnCommand::Leave => {
+                self.leave_queue(key);
+                false
+            }
+        }
+    }
+
+    /// Frees the place or turn of a call that will not be sent.
+    pub fn leave_queue(&self, key: &str) {
+        self.queue.leave(key);
+    }
+
+    fn need(&self, action: &str, key: &str, requester: Option<Digest>) -> Need {
+        let is_exclusive = self.action(action).is_some_and(|it| it.exclusive);
+        Need {
+            key: key.to_owned(),
+            action: action.to_owned(),
+            requester,
+            session: requester.filter(|_id| self.sessions.is_separate),
+            is_exclusive: is_exclusive && !self.sessions.endpoint.client.parallel_writes,
+        }
+    }
+
     /// Returns whether the bridge file marks an action as read-only.
     pub fn is_read(&self, action: &str) -> bool {
         self.action(action).is_some_and(|it| it.reads_only)
@@ -214,7 +254,7 @@ impl Server {
 
     async fn send(
         &self,
-        session: &Session,
+        (session, turn): (&Session, &Turn),
         mcp_action: &McpAction,
         call: &Call,
         is_read: bool,
@@ -222,10 +262,6 @@ impl Server {
         progress: &Progress,
     ) -> Result<Response, Failure> {
         let endpoint = &session.endpoint;
-        // Leave at least half of the call's time for the tool.
-        let until = worker::start_by().min(deadline - (deadline - Instant::now()) / 2);
-        let exclusive = mcp_action.exclusive.then_some(&*self.exclusive);
-        let turn = session.turns.take(&call.action, exclusive, until).await?;
         let mut may_resend = true;
         loop {
             let within = endpoint.start_timeout.min(deadline - Instant::now());
@@ -240,9 +276,10 @@ impl Server {
                 return Err(tool_changed_failure(&mcp_action.tool, tool.is_some()));
             }
             crate::check_start_window()?;
+            session.admit(call, &connection, is_read)?;
             let (messages, received) = mpsc::channel(exchange::MESSAGES_MAX);
             let exchange = Exchange {
-                turn: &turn,
+                turn,
                 connection: &connection,
                 endpoint,
                 call,
@@ -252,8 +289,10 @@ impl Server {
                     messages,
                     owns_session: self.sessions.is_separate,
                     missed_question: Arc::default(),
+                    late_result: Arc::default(),
                 },
                 has_task: AtomicBool::new(false),
+                is_read,
             };
             let result = exchange
                 .run(
@@ -272,10 +311,10 @@ impl Server {
             let response =
                 outcome::classify_result(result, mcp_action, has_output_schema, endpoint);
             let missed_question = exchange.listener.missed_question.load(Ordering::Relaxed);
-            if missed_question && !turn.is_alone() && matches!(response.reply, Reply::Error(_)) {
-                session.turns.run_alone(&call.action).await;
+            if missed_question && !turn.is_alone && matches!(response.reply, Reply::Error(_)) {
+                self.queue.run_alone(&call.action);
                 if is_read {
-                    return Err(SessionTurns::occupied());
+                    return Err(queue::occupied());
                 }
             }
             return Ok(if has_task {

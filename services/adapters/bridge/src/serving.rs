@@ -13,6 +13,8 @@ use contracts::{
     connection::{self, BridgeCommand, BridgeReply, BridgeRequest},
     ids::{SkillKey, SkillVersion},
     operations::health::{ToolState, ToolStatus},
+    requester::{SESSION_TOKEN, SessionReply, SessionRequest},
+    server_queue::{self, TurnReply, TurnRequest},
     step_error::StepError,
     subject::changed_tool_token,
 };
@@ -41,6 +43,9 @@ const REPLY_MARGIN: Duration = Duration::from_millis(300);
 /// During an upgrade, old and new bridges share a subject, and the broker selects one at random. The value equals
 /// the wait for a missing worker.
 const VERSION_WAIT_MS: u64 = domain::execution::attempt_outcome::WORKER_WAIT_MS;
+
+/// The calls that an entry point of MCP servers accepts at once. Their queues keep the number far below this.
+const MCP_CALLS_MAX: usize = 4096;
 
 /// A runner that has not got a server's calls by then reports that it is standing by.
 const STANDBY_AFTER: Duration = Duration::from_secs(2);
@@ -325,6 +330,34 @@ async fn serve_entry_point(
         respond,
         stop.cancelled(),
     );
+    let keep = |body| {
+        std::future::ready(
+            serde_json::json!(keep_session(served, &Vec::from(body)))
+                .to_string()
+                .into(),
+        )
+    };
+    let sessions = worker.serve_requests(
+        workspace,
+        entry_point,
+        SESSION_TOKEN,
+        keep,
+        stop.cancelled(),
+    );
+    let queue = |body| async move {
+        let body = Vec::from(body);
+        let is_granted = stop.run_until_cancelled(queue_call(served, &body)).await == Some(true);
+        serde_json::json!(TurnReply { is_granted })
+            .to_string()
+            .into()
+    };
+    let turns = worker.serve_requests(
+        workspace,
+        entry_point,
+        server_queue::SUBJECT_TOKEN,
+        queue,
+        stop.cancelled(),
+    );
     let calls = serve_calls(
         worker,
         workspace,
@@ -333,7 +366,7 @@ async fn serve_entry_point(
         startup,
         stop,
     );
-    tokio::try_join!(requests, calls).map(|_| ())
+    tokio::try_join!(requests, sessions, turns, calls).map(|_| ())
 }
 
 async fn serve_calls(
@@ -358,12 +391,22 @@ async fn serve_calls(
     let progress = worker.progress(workspace, entry_point);
     let markers = Arc::new(Mutex::new(worker.markers(workspace, entry_point)));
     report_changed_tools(&served, &markers).await;
-    let handler = move |request| {
+    let worker = if served.iter().all(|it| it.server().is_some()) {
+        &worker.with_calls_max(MCP_CALLS_MAX)
+    } else {
+        worker
+    };
+    let handler = move |request: Request| {
+        let key = request.call.idempotency_key.clone();
         let served = Arc::clone(&served);
         let markers = Arc::clone(&markers);
         let call = Box::pin(handle_call(Arc::clone(&served), request, progress.clone()));
         async move {
             let response = call.await;
+            for server in served.iter().filter_map(ServedSkill::server) {
+                // The call may have failed before it took its turn.
+                server.leave_queue(&key);
+            }
             report_changed_tools(&served, &markers).await;
             response
         }
@@ -372,6 +415,32 @@ async fn serve_calls(
     worker
         .serve_responses(workspace, entry_point, handler, stop.cancelled())
         .await
+}
+
+/// Returns whether a call may be sent. One that no server here would run learns the reason by being sent.
+async fn queue_call(skills: &ServedSkills, body: &[u8]) -> bool {
+    let Ok(request) = serde_json::from_slice::<TurnRequest>(body) else {
+        return true;
+    };
+    let skill = skills
+        .iter()
+        .find(|it| it.key == request.skill && it.version == request.version);
+    match skill.and_then(ServedSkill::server) {
+        Some(server) => server.queue_call(&request).await,
+        None => true,
+    }
+}
+
+fn keep_session(skills: &ServedSkills, body: &[u8]) -> SessionReply {
+    let session = serde_json::from_slice(body)
+        .ok()
+        .and_then(|request: SessionRequest| {
+            let skill = skills
+                .iter()
+                .find(|it| it.key == request.skill && it.version == request.version)?;
+            skill.server()?.sessions.keep(&request)
+        });
+    SessionReply { session }
 }
 
 async fn handle_account_request(skills: &ServedSkills, body: Vec<u8>) -> BridgeReply {

@@ -118,7 +118,8 @@ impl CallResult {
                 outcome: ReportedOutcome::Failed,
                 error_code: Some(code),
                 error: Some(message),
-                may_have_been_done: Some(may_have_been_done),
+                // After the tool's own error, the action's effect decides.
+                may_have_been_done: (!may_have_been_done).then_some(false),
                 ..completed
             },
         }

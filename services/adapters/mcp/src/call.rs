@@ -13,7 +13,7 @@ use std::{sync::Arc, time::Duration};
 use client::{api::Api, failure::Failure};
 use contracts::{
     events::intake::CallerState,
-    ids::ExecutionId,
+    ids::{ExecutionId, Fingerprint},
     manifest::Effect,
     operations::{
         action::ActionSummary,
@@ -27,7 +27,10 @@ use contracts::{
 use domain::execution::intake::{SubmissionEndpoint, keyed_id};
 use rmcp::{ErrorData, RoleServer, model::ProtocolVersion, service::RequestContext};
 use serde_json::{Map, Value, json};
-use tokio::time::{Instant, timeout};
+use tokio::{
+    sync::SemaphorePermit,
+    time::{Instant, timeout},
+};
 use tokio_util::sync::CancellationToken;
 
 use self::follow::Follower;
@@ -35,6 +38,7 @@ use crate::{
     call_id::{call_key, take_call_id},
     catalogue::protocol_error,
     elicitation::Delivery,
+    pacing::Allowance,
     requests::{self, Requests, SessionKey},
     result::{self, Replay},
     staleness,
@@ -45,8 +49,7 @@ use crate::{
 pub const WAIT_S_DEFAULT: u64 = 3;
 pub use edge::http::mcp::WAIT_S_MAX;
 
-/// How long a submission waits for its result, before the call follows the execution's feed instead. A cancellation
-/// takes effect only after this wait.
+/// How long a submission waits for its result, before the call follows the execution's feed instead.
 const SUBMIT_WAIT_MS: u64 = 200;
 
 /// The same for a call that wants progress or log messages. Only the feed carries them, so the first can be this late.
@@ -230,15 +233,31 @@ impl Request {
         let mut body = json!({
             "workspaceId": self.api.workspace, "text": intent.text, "channelKey": contracts::operations::intent::MCP_CHANNEL,
             "mode": intent.mode, "join": join, "waitMs": wait_ms,
+            "requestId": self.request_id(),
         });
         if let Value::Object(fields) = &mut body {
             fields.retain(|_, value| !value.is_null());
             fields.insert("draft".to_owned(), intent.draft);
         }
+        let allowance = self.requests.pacing.of(&self.api);
+        let Some(permit) = self.await_submission(&allowance).await? else {
+            return Ok(Outcome::Rejected(
+                "Nothing was run, because too many of your calls are being submitted. Try again."
+                    .to_owned(),
+            ));
+        };
+        if allowance.submissions.available_permits() == 0
+            && let Value::Object(fields) = &mut body
+        {
+            // Other submissions are waiting.
+            fields.remove("waitMs");
+        }
         let submitted = self
             .api
-            .call_with_key(OperationName::IntentSubmit, &body, key);
-        let submitted: SubmitOutput = match submitted.await {
+            .call_with_key(OperationName::IntentSubmit, &body, key)
+            .await;
+        drop(permit);
+        let submitted: SubmitOutput = match submitted {
             Ok(submitted) => submitted,
             Err(Failure::Rejected(rejection)) if rejection.status == 410 => {
                 return Ok(Outcome::Rejected(format!(
@@ -260,7 +279,6 @@ impl Request {
                         .catch_up()
                         .await;
                 }
-                self.requests.finish(id);
                 result
             }
             None => self.wait_for(id, intent.wait_policy, !is_joined).await?,
@@ -293,6 +311,23 @@ impl Request {
         })
     }
 
+    /// Waits until the caller may submit another intent. Returns `None` if that takes too long.
+    async fn await_submission<'a>(
+        &self,
+        allowance: &'a Allowance,
+    ) -> Result<Option<SemaphorePermit<'a>>, ErrorData> {
+        let limit = if self.server_stop.is_some() {
+            requests::SUBMISSION_DELAY_MAX
+        } else {
+            Duration::MAX
+        };
+        let acquiring = timeout(limit, allowance.submissions.acquire());
+        let acquired = self.context.ct.run_until_cancelled(acquiring).await;
+        let acquired =
+            acquired.ok_or_else(|| ErrorData::internal_error("the request was cancelled", None))?;
+        Ok(acquired.ok().and_then(Result::ok))
+    }
+
     /// Waits until the execution finishes or the wait times out, and returns its latest state. Fails if the caller
     /// cancels or disconnects first.
     pub async fn wait_for(
@@ -301,11 +336,9 @@ impl Request {
         policy: WaitPolicy,
         started_execution: bool,
     ) -> Result<GetOutput, ErrorData> {
-        if let Some(session) = &self.session {
-            let request = (session, &self.context.id);
-            self.requests
-                .add(&self.api, request, id, started_execution)
-                .await;
+        // Over HTTP, the cancellation of this request does not end it, and can reach another replica.
+        if !started_execution && self.server_stop.is_some() && self.session.is_some() {
+            requests::report(&self.api, id, CallerState::Waiting, self.request_id()).await;
         }
         let followed = async {
             let stop = self.server_stop.clone().unwrap_or_default();
@@ -325,13 +358,11 @@ impl Request {
         };
         let output = output?;
         let record = &output.execution;
-        if record.status.is_terminal() {
-            self.requests.finish(id);
-        } else if record.caller_disconnected_at.is_some()
+        if record.caller_disconnected_at.is_some()
             && self.is_requester(&output)
-            && !self.is_abandoned()
+            && !self.context.ct.is_cancelled()
         {
-            requests::report(&self.api, id, CallerState::Waiting).await;
+            requests::report(&self.api, id, CallerState::Waiting, self.request_id()).await;
         }
         Ok(output)
     }
@@ -344,14 +375,14 @@ impl Request {
             && record.collected_at.is_none()
             && !result::is_outcome_unknown(output)
             && self.is_requester(output)
-            && !self.is_abandoned()
+            && !self.context.ct.is_cancelled()
         {
             let api = self.api.clone();
             let id = record.execution_id;
-            let report =
-                tokio::spawn(
-                    async move { requests::report(&api, id, CallerState::Collected).await },
-                );
+            let request = self.request_id();
+            let report = tokio::spawn(async move {
+                requests::report(&api, id, CallerState::Collected, request).await
+            });
             let _ = timeout(COLLECTION_WAIT, report).await;
         }
     }
@@ -377,6 +408,8 @@ impl Request {
             include_summaries: self.can_confirm().then_some(true),
             at_least,
         };
+        let allowance = self.requests.pacing.of(&self.api);
+        let _permit = allowance.queries.acquire().await;
         let output = self
             .api
             .retry_while_busy(OperationName::ExecutionGet, &input)
@@ -420,11 +453,8 @@ impl Request {
         client.is_some_and(|client| client.supports_tasks())
     }
 
-    /// Returns true if the client will not read the response. Over HTTP, a client may cancel a request but leave
-    /// its connection open.
-    fn is_abandoned(&self) -> bool {
-        let is_cancelled = |session| self.requests.is_cancelled(session, &self.context.id);
-        self.context.ct.is_cancelled() || self.session.as_ref().is_some_and(is_cancelled)
+    fn request_id(&self) -> Option<Fingerprint> {
+        Some(self.session.as_ref()?.request_id(&self.context.id))
     }
 
     pub fn is_requester(&self, output: &GetOutput) -> bool {
@@ -434,19 +464,19 @@ impl Request {
 
     /// Handles a request whose caller cancelled it or disconnected.
     async fn abandon(&self, id: ExecutionId, started_execution: bool) {
-        // Over stdio, `Requests::cancel` and `Requests::close` handle this, so there is nothing to do here.
-        let Some(stop) = &self.server_stop else {
-            return;
-        };
-        // From this protocol version on, a client cancels a request by closing its stream.
+        let is_serving = self
+            .server_stop
+            .as_ref()
+            .is_some_and(|it| !it.is_cancelled());
+        // From this protocol version on, an HTTP client cancels a request by closing its stream.
         let version = self.context.protocol_version();
         let is_cancel =
             version.is_some_and(|it| it.as_str() >= ProtocolVersion::V_2026_07_28.as_str());
-        if is_cancel && started_execution && !stop.is_cancelled() {
+        if is_cancel && started_execution && is_serving {
             let reason = "the MCP client cancelled the call by closing its stream".to_owned();
             requests::log_failure(requests::cancel(&self.api, id, reason).await);
         } else {
-            requests::report(&self.api, id, CallerState::Disconnected).await;
+            requests::report(&self.api, id, CallerState::Disconnected, self.request_id()).await;
         }
     }
 }

@@ -386,8 +386,7 @@ impl ServerHandler for AgentServer {
         if let Transport::Stdio(connection, _) = &self.transport
             && let Ok(api) = connection.api()
         {
-            let session = SessionKey::stdio();
-            self.requests.cancel(&api, session, params).await;
+            requests::handle_cancellation(api, &SessionKey::stdio(), params).await;
         }
     }
 

@@ -46,7 +46,7 @@ use crate::{
     handler::{AgentServer, HttpCaller, Transport},
     identities::Identities,
     numbers::REQUEST_BYTES_MAX,
-    requests::{Requests, SessionKey},
+    requests::{self, Requests, SessionKey},
     view::View,
 };
 
@@ -287,8 +287,10 @@ async fn handle_session(
         && let Ok(cancelled) = serde_json::from_value::<CancelledNotificationParam>(params)
     {
         // Spawn a task, so that the cancellation completes even if the client closes this connection immediately.
-        let requests = Arc::clone(&endpoint.requests);
-        let cancel = tokio::spawn(async move { requests.cancel(&api, session, cancelled).await });
+        let cancel =
+            tokio::spawn(
+                async move { requests::handle_cancellation(api, &session, cancelled).await },
+            );
         let _ = cancel.await;
     }
     response

@@ -33,6 +33,7 @@ mod identities;
 mod logging;
 mod notices;
 pub mod numbers;
+mod pacing;
 mod plans;
 pub mod requests;
 pub mod resources;

@@ -263,7 +263,7 @@ async fn cancel(request: &Request, arguments: &Arguments) -> Result<CallToolResp
                            missing steps";
             return Err(invalid_params(message.to_owned()));
         }
-        requests::report(&request.api, id, CallerState::Collected).await;
+        requests::report(&request.api, id, CallerState::Collected, None).await;
         let response = Response::by_id(&output, &request.console_url);
         return Ok(response.acknowledgment().into());
     }

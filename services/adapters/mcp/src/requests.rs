@@ -1,36 +1,39 @@
-//! Tracks the unfinished calls of each session, so that their executions can be cancelled or marked as disconnected
-//! when a request is cancelled or the session closes.
+//! Cancels the executions of MCP requests, and reports what their callers have received.
 //!
-//! If this state is lost, or another replica receives the cancellation, the
-//! execution continues as if the caller had disconnected.
+//! The log records the ID of each request, so any replica can handle a cancellation or the end of a session.
 
-use std::{
-    collections::VecDeque,
-    sync::{Mutex, MutexGuard, PoisonError},
-};
+use std::{sync::LazyLock, time::Duration};
 
-use client::{api::Api, failure::Failure};
+use client::{api::Api, failure::Failure, secrets::random_secret};
 use contracts::{
     canonical::Digest,
     events::intake::CallerState,
-    ids::ExecutionId,
-    operations::execution::{CallerReportInput, CallerReportOutput, CancelInput, CancelOutput},
+    ids::{ExecutionId, Fingerprint},
+    operations::{
+        bounds::LIMIT_MAX,
+        execution::{CallerReportInput, CallerReportOutput, CancelInput, CancelOutput, ListOutput},
+    },
     registry::OperationName,
     truncate,
 };
 use futures::future::join_all;
 use rmcp::model::{CancelledNotificationParam, RequestId};
+use serde_json::json;
 
 use crate::{
     elicitation::{Asked, tool::RejectedAnswers},
+    pacing::Pacing,
     sessions::Sessions,
 };
 
-/// The maximum number of tracked calls. The oldest is evicted first.
-const ENTRIES_MAX: usize = 4096;
-
 /// The maximum length of a recorded cancellation reason.
 const REASON_CHARS_MAX: usize = 200;
+
+/// The pauses between the searches for a cancelled request. A cancellation can overtake the submission of its call.
+const SEARCH_PAUSES_MS: [u64; 7] = [50, 100, 200, 400, 1000, 2000, 6000];
+
+/// How long a submission may be delayed, if its cancellation can reach another replica. The searches last longer.
+pub const SUBMISSION_DELAY_MAX: Duration = Duration::from_secs(8);
 
 /// The key of one principal's session.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -39,148 +42,98 @@ pub struct SessionKey(Digest);
 impl SessionKey {
     /// Returns the key of a stdio server's only session.
     pub fn stdio() -> Self {
-        Self(Digest::of(b"stdio"))
+        static KEY: LazyLock<Digest> = LazyLock::new(|| Digest::of(random_secret().as_bytes()));
+        Self(*KEY)
     }
 
     pub fn new(api: &Api, session_id: &str) -> Self {
         let parts = [api.workspace.as_str(), api.principal.as_str(), session_id];
         Self(Digest::of_parts(parts.map(str::as_bytes)))
     }
+
+    /// Returns the ID under which the log records a request. It starts with [`Self::prefix`].
+    pub fn request_id(&self, request: &RequestId) -> Fingerprint {
+        let own = Fingerprint::short(Digest::of(format!("{request:?}").as_bytes()));
+        let Ok(id) = format!("{}{own}", self.prefix()).parse() else {
+            unreachable!("two short fingerprints make one");
+        };
+        id
+    }
+
+    fn prefix(&self) -> Fingerprint {
+        Fingerprint::short(self.0)
+    }
 }
 
+/// The state of this process's open requests and streams.
 #[derive(Default)]
 pub struct Requests {
-    entries: Mutex<VecDeque<Entry>>,
     pub asked: Asked,
     pub(crate) rejected_answers: RejectedAnswers,
     pub(crate) sessions: Sessions,
-}
-
-struct Entry {
-    session: SessionKey,
-    /// A digest of the request ID, because the client controls the ID and its length.
-    request: Digest,
-    state: State,
-}
-
-enum State {
-    /// The request started this execution, so cancelling the request cancels the execution.
-    Started(ExecutionId),
-    /// The request only waits for an execution that another request started.
-    Joined(ExecutionId),
-    /// The client cancelled the request for this reason.
-    Cancelled(String),
+    pub(crate) pacing: Pacing,
 }
 
 impl Requests {
-    /// Tracks a request's execution. Cancels the execution if the request has already been cancelled.
-    pub async fn add(
-        &self,
-        api: &Api,
-        (session, request): (&SessionKey, &RequestId),
-        execution: ExecutionId,
-        started_execution: bool,
-    ) {
-        let state = if started_execution {
-            State::Started(execution)
-        } else {
-            State::Joined(execution)
-        };
-        if let Some(State::Cancelled(reason)) = self.replace(session, request, state) {
-            self.replace(session, request, State::Cancelled(reason.clone()));
-            if started_execution {
-                log_failure(cancel(api, execution, reason).await);
-            }
-        }
-    }
-
-    /// Returns true if the client has cancelled the request and will therefore ignore its response.
-    pub fn is_cancelled(&self, session: &SessionKey, request: &RequestId) -> bool {
-        let request = digest(request);
-        let is_same = |entry: &&Entry| entry.session == *session && entry.request == request;
-        let entries = self.entries();
-        entries
-            .iter()
-            .rfind(is_same)
-            .is_some_and(|entry| entry.execution().is_none())
-    }
-
-    /// Stops tracking an execution whose result was returned.
-    pub fn finish(&self, execution: ExecutionId) {
-        self.entries()
-            .retain(|it| it.execution() != Some(execution));
-    }
-
-    /// Handles `notifications/cancelled`. This also works after the call has returned a pending response.
-    pub async fn cancel(
-        &self,
-        api: &Api,
-        session: SessionKey,
-        notification: CancelledNotificationParam,
-    ) {
-        let Some(request) = notification.request_id else {
-            return;
-        };
-        let reason = notification.reason.as_deref().unwrap_or("no reason given");
-        let reason = truncate::chars(reason, REASON_CHARS_MAX);
-        let reason = format!("the MCP client cancelled the call: {reason}");
-        match self.replace(&session, &request, State::Cancelled(reason.clone())) {
-            Some(State::Started(execution)) => log_failure(cancel(api, execution, reason).await),
-            Some(State::Joined(execution)) => {
-                report(api, execution, CallerState::Disconnected).await;
-            }
-            Some(State::Cancelled(_)) | None => {}
-        }
-    }
-
     /// Reports the caller as disconnected for each unfinished execution of a session.
     pub async fn close(&self, api: &Api, session: &SessionKey) {
         self.sessions.close(session);
-        let mut executions = Vec::new();
-        self.entries().retain(|entry| {
-            if entry.session == *session {
-                executions.extend(entry.execution());
+        let executions = find(api, &session.prefix()).await.into_iter();
+        join_all(executions.map(|id| report(api, id, CallerState::Disconnected, None))).await;
+    }
+}
+
+/// Handles `notifications/cancelled`, also after the call has returned a pending response. It continues in the background if
+/// the request is not recorded yet.
+pub async fn handle_cancellation(
+    api: Api,
+    session: &SessionKey,
+    notification: CancelledNotificationParam,
+) {
+    let Some(request) = notification.request_id.map(|it| session.request_id(&it)) else {
+        return;
+    };
+    let reason = notification.reason.as_deref().unwrap_or("no reason given");
+    let reason = format!(
+        "the MCP client cancelled the call: {}",
+        truncate::chars(reason, REASON_CHARS_MAX)
+    );
+    if cancel_request(&api, &request, &reason).await {
+        return;
+    }
+    tokio::spawn(async move {
+        for pause in SEARCH_PAUSES_MS {
+            tokio::time::sleep(Duration::from_millis(pause)).await;
+            if cancel_request(&api, &request, &reason).await {
+                break;
             }
-            entry.session != *session
-        });
-        executions.sort_unstable();
-        executions.dedup();
-        let reports = executions.into_iter();
-        join_all(reports.map(|execution| report(api, execution, CallerState::Disconnected))).await;
-    }
-
-    fn replace(&self, session: &SessionKey, request: &RequestId, state: State) -> Option<State> {
-        let request = digest(request);
-        let mut entries = self.entries();
-        let is_same = |entry: &Entry| entry.session == *session && entry.request == request;
-        let earlier = entries.iter().rposition(is_same);
-        let earlier = earlier.and_then(|index| entries.remove(index));
-        if entries.len() >= ENTRIES_MAX {
-            entries.pop_front();
         }
-        entries.push_back(Entry {
-            session: session.clone(),
-            request,
-            state,
-        });
-        earlier.map(|entry| entry.state)
-    }
-
-    fn entries(&self) -> MutexGuard<'_, VecDeque<Entry>> {
-        // A panic cannot leave an entry half-written.
-        self.entries.lock().unwrap_or_else(PoisonError::into_inner)
-    }
+    });
 }
 
-fn digest(request: &RequestId) -> Digest {
-    Digest::of(format!("{request:?}").as_bytes())
+/// Cancels the execution that a request has started. One that it has only joined continues. Returns whether there was one.
+async fn cancel_request(api: &Api, request: &Fingerprint, reason: &str) -> bool {
+    let Some(id) = find(api, request).await.into_iter().next() else {
+        return false;
+    };
+    let reported = report(api, id, CallerState::Disconnected, Some(request.clone())).await;
+    if reported.is_some_and(|it| it.is_first_request == Some(true)) {
+        log_failure(cancel(api, id, reason.to_owned()).await);
+    }
+    true
 }
 
-impl Entry {
-    const fn execution(&self) -> Option<ExecutionId> {
-        match self.state {
-            State::Started(execution) | State::Joined(execution) => Some(execution),
-            State::Cancelled(_) => None,
+/// Returns the caller's unfinished executions with a request ID that starts with `prefix`, newest first.
+async fn find(api: &Api, prefix: &Fingerprint) -> Vec<ExecutionId> {
+    let input = json!({ "requestId": prefix, "ownerId": api.principal, "limit": LIMIT_MAX });
+    match api
+        .retry_while_busy::<ListOutput>(OperationName::ExecutionList, &input)
+        .await
+    {
+        Ok(found) => found.items.iter().map(|it| it.execution_id).collect(),
+        Err(failure) => {
+            log_failure(Err(failure));
+            Vec::new()
         }
     }
 }
@@ -199,14 +152,19 @@ pub async fn cancel(api: &Api, execution_id: ExecutionId, reason: String) -> Res
 
 /// Records on the execution whether the caller is waiting, has disconnected or has collected the result. A failure
 /// is only logged: at worst, an identical call returns the same result again, marked as replayed.
-pub async fn report(api: &Api, execution_id: ExecutionId, state: CallerState) {
+pub async fn report(
+    api: &Api,
+    execution_id: ExecutionId,
+    state: CallerState,
+    request_id: Option<Fingerprint>,
+) -> Option<CallerReportOutput> {
     let input = CallerReportInput {
         execution_id,
         state,
+        request_id,
     };
-    let reported =
-        api.retry_while_busy::<CallerReportOutput>(OperationName::ExecutionCallerReport, &input);
-    log_failure(reported.await.map(drop));
+    let reported = api.retry_while_busy(OperationName::ExecutionCallerReport, &input);
+    reported.await.map_err(|it| log_failure(Err(it))).ok()
 }
 
 /// Returns true if a cancellation failed because the execution had already finished.

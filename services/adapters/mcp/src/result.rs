@@ -81,7 +81,12 @@ impl<'a> Response<'a> {
     pub fn tool_result(&self) -> Result<CallToolResult, ErrorData> {
         let is_finished = self.output.execution.status.is_terminal();
         let mut result = if is_finished {
-            finished_result(self.output)?
+            finished_result(self.output).map_err(|mut error| {
+                if let Some(note) = tool_error_note(self.output) {
+                    error.message = format!("{}\n{note}", error.message).into();
+                }
+                error
+            })?
         } else {
             let mut pending =
                 CallToolResult::success(vec![ContentBlock::text(self.describe_pending())]);
@@ -152,7 +157,8 @@ result.structured_content = None;
 
     /// Returns the result of cancelling an execution that has already ended with an unknown outcome.
     pub fn acknowledgment(&self) -> CallToolResult {
-        let text = "The unknown outcome is acknowledged. An identical call is now a new call.";
+        let text = "The unknown outcome is acknowledged. An identical call is now a new call. If it is a payment, a \
+                    message or irreversible, it waits for a person's approval.";
         self.with_meta(CallToolResult::success(vec![ContentBlock::text(text)]))
     }
 
@@ -172,7 +178,10 @@ result.structured_content = None;
                 partial_note(step),
             ]
         });
-        let notes = notes.chain([late_cancellation_note(self.output)]);
+        let notes = notes.chain([
+            late_cancellation_note(self.output),
+            tool_error_note(self.output),
+        ]);
         notes.flatten().map(ContentBlock::text)
     }
 
@@ -360,6 +369,19 @@ fn late_cancellation_note(output: &GetOutput) -> Option<String> {
     })
 }
 
+/// Returns a note about a tool's error that may have followed its effect. A model would otherwise simply try again.
+fn tool_error_note(output: &GetOutput) -> Option<String> {
+    let record = &output.execution;
+    let is_due = record.status.is_terminal()
+        && record.may_have_been_done.is_some()
+        && !is_outcome_unknown(output);
+    is_due.then(|| {
+        "Note from the control plane: OUTCOME UNKNOWN. The tool reported an error, but the call may have taken effect. \
+         Tell the user. For 24 hours, the same call waits for a person's approval."
+            .to_owned()
+    })
+}
+
 fn is_cancelled(output: &GetOutput) -> bool {
     let failure = output.execution.failure.as_ref();
     failure.is_some_and(|it| it.code == FailureCode::Cancelled.as_str())
@@ -510,12 +532,9 @@ fn native_result(output: &GetOutput) -> Option<NativeResult> {
     }
     let failure = output.execution.failure.as_ref();
     let has_other_cause = failure.is_some_and(|it| it.code != FailureCode::StepFailed.as_str());
-    let mut steps = output.execution.steps.iter().flatten();
-    let may_have_effect = steps.any(|it| it.may_have_been_done.is_some());
-    if values.output.is_none()
-        && has_other_cause
-        && (!may_have_effect || status(output) == "denied")
-    {
+    let is_denied = failure.is_some_and(|it| is_denial(&it.code));
+    let may_have_effect = output.execution.may_have_been_done.is_some();
+    if values.output.is_none() && has_other_cause && (!may_have_effect || is_denied) {
         return None;
     }
     NativeResult::decode(values.native.as_ref()?, values.output.as_ref())
@@ -525,15 +544,20 @@ fn status(output: &GetOutput) -> &'static str {
     let record = &output.execution;
     let code = record.failure.as_ref().map(|failure| failure.code.as_str());
     let has_output = call_values(output).is_some_and(|values| values.output.is_some());
+    let mut steps = record.steps.iter().flatten();
     match code {
         _ if !record.status.is_terminal() => "pending",
         _ if has_output || record.status == Status::Completed => "completed",
-        _ if is_outcome_unknown(output) => "unknown",
-        Some(
-            "policy" | "POLICY_BLOCKED" | "APPROVAL_REJECTED" | "APPROVAL_EXPIRED"
-            | "NOT_CONFIRMED",
-        ) => "denied",
-        Some("CANCELLED") => "cancelled",
+        _ if record.may_have_been_done.is_some() => "unknown",
+        Some(code) if is_denial(code) => "denied",
+        Some("CANCELLED") if !steps.any(|it| it.attempts > 0 && it.has_own_error()) => "cancelled",
         Some(_) | None => "failed",
     }
+}
+
+fn is_denial(code: &str) -> bool {
+    matches!(
+        code,
+        "policy" | "POLICY_BLOCKED" | "APPROVAL_REJECTED" | "APPROVAL_EXPIRED" | "NOT_CONFIRMED"
+    )
 }

@@ -200,7 +200,7 @@ impl Subscription {
             is_completed |= event.event_name() == Some(EventName::ExecutionCompleted);
         }
         // Otherwise, the next renewal could join this one.
-        requests::report(&api, id, CallerState::Collected).await;
+        requests::report(&api, id, CallerState::Collected, None).await;
         Ok(is_completed.then_some(id))
     }
 

@@ -11,8 +11,10 @@
 use std::{future::pending, pin::pin, time::Duration};
 
 use contracts::{
+    cancellation::SENT_AT_HEADER,
     canonical::decimal,
     events::executor::EffectOutcome,
+    hold::START_WINDOW,
     manifest::{ActionDefinition, Effect},
     path_bounds::{self, PathBounds},
     requester::REQUESTER_HEADER,
@@ -81,6 +83,7 @@ impl Call {
         let mut requests = FuturesUnordered::new();
         requests.push(self.send_request(name, until, options, Duration::ZERO));
         let mut lost = pin!(self.wait_for_lost_reply(name, Instant::now()));
+        let mut lost_worker = pin!(self.wait_for_lost_worker(name));
         loop {
             tokio::select! {
                 biased;
@@ -110,6 +113,7 @@ impl Call {
                     }
                     requests.push(self.send_request(name, until, options, after));
                 }
+                failure = &mut lost_worker => return Err(failure),
                 () = &mut lost => {
                     tracing::info!(
                         step = %self.started.step_id, attempt = self.started.attempt,
@@ -130,7 +134,15 @@ impl Call {
         if prior_requests != PriorRequests::ReplyLost || self.is_read_only() {
             return failure;
         }
+        // The tool's error says nothing about the earlier request.
+        let is_reported =
+            StepError::parse(&failure.code).is_some_and(StepError::is_reported_by_tool);
         Failure {
+            code: if is_reported {
+                StepError::CallLost.as_str().to_owned()
+            } else {
+                failure.code
+            },
             outcome: EffectOutcome::Unknown,
             unsent: false,
             ..failure
@@ -165,15 +177,33 @@ impl Call {
                 .unwrap_or(false),
             None => true,
         };
-        let before = options.prior_requests;
-        let timeout = until.saturating_duration_since(Instant::now());
-        if timeout.is_zero() {
+        if until <= Instant::now() {
             return Err(Failure::timed_out());
         }
         if !is_allowed {
             tracing::debug!(step = %self.started.step_id, "the call may not be resent");
             return Ok(ReplyStatus::NotResent);
         }
+        let sent_at = Instant::now();
+        let result = self.send_once(name, until, options).await;
+        // The call was not late, so the worker's clock is ahead. It accepts one that follows its reply at once.
+        let is_late = result
+            .as_ref()
+            .is_err_and(|it| it.code == StepError::CallLate.as_str());
+        if is_late && sent_at.elapsed() < START_WINDOW && self.may_resend(Resend::AtOnce).await {
+            return self.send_once(name, until, options).await;
+        }
+        result
+    }
+
+    async fn send_once(
+        &self,
+        name: &str,
+        until: Instant,
+        options: SendOptions,
+    ) -> Result<ReplyStatus, Failure> {
+        let before = options.prior_requests;
+        let timeout = until.saturating_duration_since(Instant::now());
         let request = self.request(name, timeout, options.dedicated_connection);
         let was_sent = before != PriorRequests::NotSent;
         match exchange(self.host.journal.as_ref(), request).await {
@@ -241,6 +271,10 @@ impl Call {
                 "native, chunks, questions".to_owned(),
             ),
             ("Cp-Token".to_owned(), self.token.clone()),
+            (
+                SENT_AT_HEADER.to_owned(),
+                self.host.ambient.now().as_millis().to_string(),
+            ),
             (
                 REQUESTER_HEADER.to_owned(),
                 json!(self.requester).to_string(),

@@ -106,13 +106,21 @@ impl Driver<'_> {
                 .iter()
                 .filter_map(|key| limit_of_timer(key).map(str::to_owned)),
         );
+        names.remove(ConcurrencyLimit::BACKUP);
+        if self.lookups.backup.is_behind() {
+            Limit::backup(&known.workspace)
+                .enqueue(self.host, known.id)
+                .await?;
+        }
         for name in names {
             let of = Limit::current(&known.workspace, &name, &catalogue);
             let is_queued = self.capacity.full.contains(&name);
             if is_queued {
                 of.enqueue(self.host, known.id).await?;
             }
-            let keeps_turn = is_queued || slots::awaits_verdict(known, &name, &catalogue);
+            let keeps_turn = is_queued
+                || self.lookups.server.is_waiting()
+                || slots::awaits_verdict(known, &name, &catalogue);
             let change = Change {
                 release: &|holder| {
                     let is_unused =

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use contracts::{
     canonical::Digest,
+    concurrency::ConcurrencyLimit,
     event::Event,
     ids::{Incarnation, StepId},
     time::Timestamp,
@@ -17,7 +18,7 @@ use domain::{
     },
 };
 
-use super::sending::token;
+use super::{lookups::Lookups, sending::token};
 use crate::{calls::Calls, held::Deliveries};
 
 pub(super) struct DecisionContext<'a> {
@@ -28,6 +29,7 @@ pub(super) struct DecisionContext<'a> {
     pub calls: &'a Calls,
     /// The concurrency limits that are known to have no free slot.
     pub full_limits: &'a BTreeSet<String>,
+    pub lookups: &'a Lookups,
     /// The secret that completion tokens are derived from.
     pub token_secret: &'a [u8; 32],
 }
@@ -47,7 +49,13 @@ impl DecisionContext<'_> {
             fresh_triggers: &self.held.fresh(),
             in_flight: &in_flight,
             overdue: &overdue,
-            has_capacity: &|_, limit| !self.full_limits.contains(limit),
+            has_capacity: &|step, limit| match limit {
+                ConcurrencyLimit::SERVER => !self.lookups.server.delays(step),
+                ConcurrencyLimit::BACKUP => !self.lookups.backup.is_behind(),
+                _ => !self.full_limits.contains(limit),
+            },
+            earlier_call: &|step| self.lookups.earlier_call(step),
+            session: &|step| self.lookups.session(step),
             catalogue,
             token_hash: &token_hash,
         };

@@ -15,6 +15,7 @@ impl Driver<'_> {
     /// is reported and the messages are postponed, or acknowledged if an incident was raised.
     pub(super) async fn handle_failure(&mut self, error: ProcessingError) {
         self.execution.invalidate();
+        self.lookups.server.abandon();
         if let ProcessingError::Poison { code, .. } = &error {
             self.speculative_state = None;
             // The history is intact after a violated invariant, so calls in flight may finish. Once the deliveries

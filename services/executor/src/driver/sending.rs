@@ -89,8 +89,7 @@ impl Driver<'_> {
             });
             return Ok(());
         }
-        let has_waited = self.await_backup(started).await;
-        let is_fresh = !has_waited && !started.takeover && confirmed_at.elapsed() <= FACTS_AGE_MAX;
+        let is_fresh = !started.takeover && confirmed_at.elapsed() <= FACTS_AGE_MAX;
         if is_fresh || self.completes_without_call(started) {
             self.dispatch(start, catalogue);
             return Ok(());

@@ -54,6 +54,7 @@ impl Driver<'_> {
         parent: Parent,
         now: Timestamp,
     ) -> Result<Option<EventId>, ProcessingError> {
+        self.guard_failure(&event).await?;
         let writer = Writer {
             host: self.host,
             aggregate: &self.aggregate,
@@ -113,14 +114,18 @@ impl Driver<'_> {
             let Some(first) = due.into_iter().next() else {
                 break;
             };
-            // A start that needs a slot is stored separately, after its claim.
+            // An event that needs a slot or a lookup is stored separately, afterwards.
             if sealed.len() >= BATCH_EVENTS_MAX
                 || super::capacity::needed_slot(&state, &first, &facts.catalogue).is_some()
+                || self.lookups.needs(&state, &first, &facts.catalogue)
             {
                 break;
             }
             next = first;
             parent = causing_wake.parent;
+        }
+        for event in &sealed {
+            self.guard_failure(&event.recorded.event).await?;
         }
         let is_small = sealed.iter().all(|it| it.bytes() <= DUPLICATED_BYTES_MAX);
         self.speculative_state = is_small.then_some(state);
@@ -139,6 +144,7 @@ impl Driver<'_> {
             timers: &self.timers,
             calls: &self.calls,
             full_limits: &self.capacity.full,
+            lookups: &self.lookups,
             token_secret: &self.token_secret,
         }
     }

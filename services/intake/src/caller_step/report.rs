@@ -3,6 +3,7 @@
 use contracts::{
     canonical::Digest,
     events::intake::ReportedOutcome,
+    facts::StepFacts,
     ids::ExecutionId,
     operations::{
         call::{ReportInput, ReportOutput},
@@ -12,7 +13,7 @@ use contracts::{
     problem::Problem,
 };
 use domain::execution::{
-    Execution,
+    Execution, ExecutionState,
     intake::{self, Rejection, Report, ReportedFailure},
 };
 use serde_json::Value;
@@ -38,7 +39,10 @@ pub(crate) async fn report(call: &Call<'_>, input: ReportInput) -> Result<Report
         error: input.error,
         retryable: None,
     })?;
-    let may_have_been_done = input.may_have_been_done.unwrap_or(true);
+    let may_have_been_done = match input.may_have_been_done {
+        Some(stated) => stated,
+        None => is_completed || is_consequential(call, id).await?,
+    };
     let result = result.map_err(|failure| ReportedFailure {
         retryable: failure
             .code
@@ -62,6 +66,16 @@ pub(crate) async fn report(call: &Call<'_>, input: ReportInput) -> Result<Report
         status: status(&history),
         position: Some(history.position()),
     })
+}
+
+/// Assumes the worst of a call that cannot be found. Storing its report then fails.
+async fn is_consequential(call: &Call<'_>, id: ExecutionId) -> Result<bool, Problem> {
+    let history: History<Execution> = call.intake.load_if_exists(&call.execution(id)).await?;
+    let step = step_id()?;
+    let run = history.state().valid_state().and_then(ExecutionState::run);
+    Ok(run
+        .and_then(|it| it.step_facts(&step))
+        .is_none_or(StepFacts::is_consequential))
 }
 
 pub(super) async fn store_report(

@@ -117,6 +117,7 @@ impl CallRequest {
                 deadline_at: None,
                 repeats: None,
                 epoch: None,
+                request_id: None,
                 confirmation: input.confirmation.clone(),
                 schedule: None,
             },

@@ -506,6 +506,8 @@ impl MessageHandler for Other {
                         overdue: &|_, _| false,
                         catalogue,
                         has_capacity: &|_, _| true,
+                        earlier_call: &|_| None,
+                        session: &|_| None,
                         token_hash: &|step, _| Digest::of(step.as_str().as_bytes()),
                     };
                     running::drive(state, &context)

@@ -181,6 +181,8 @@ pub struct ExecutionRow {
     pub listed_text: String,
     pub has_secrets: bool,
     pub measures: BTreeMap<String, i64>,
+    /// The IDs of the caller's requests, each after a space. Absent once the execution has finished.
+    pub requests: Option<String>,
     pub approvals: Vec<ApprovalRow>,
 }
 
@@ -337,6 +339,14 @@ impl ExecutionRow {
                     open_approval,
                 }
             });
+        let requests = state
+            .intent
+            .request_id
+            .iter()
+            .chain(state.requests.iter().map(|it| &it.0));
+        let requests = requests
+            .map(|id| format!(" {id}"))
+            .reduce(|all, it| all + &it);
         let mut listed_text = state.intent.text.clone();
         secrets.mask_text(&mut listed_text);
         Self {
@@ -345,6 +355,7 @@ impl ExecutionRow {
             listed_text,
             has_secrets: !secrets.is_empty(),
             measures: BTreeMap::new(),
+            requests: requests.filter(|_ids| !state.is_finished()),
             approvals: approvals.collect(),
         }
     }

@@ -8,6 +8,7 @@ use contracts::{
     operations::hold::{ListInput, ListOutput},
     problem::Problem,
 };
+use domain::principal::directory::Entry;
 
 use crate::{log, query_context::Api};
 
@@ -18,13 +19,20 @@ pub async fn list(api: &Api, principal: &Principal, _: ListInput) -> Result<List
     let workspace = &principal.workspace;
     let principals = catalogue.principals();
     let requesters = api.reader.active_requesters(workspace).await?;
+    let end_users = api.reader.active_end_users(workspace).await?;
+    let of_end_users = end_users
+        .iter()
+        .filter_map(|id| principals.get(workspace, id))
+        .flat_map(Entry::holds);
     let revocations: BTreeSet<_> = requesters
         .iter()
         .filter_map(|requester| principals.revocation_hold(workspace, requester))
+        .chain(of_end_users)
         .collect();
     let holds = catalogue.holds(workspace).chain(revocations);
     Ok(ListOutput {
         holds: holds.map(|hold| Hold::clone(hold)).collect(),
+        backup_risk: catalogue.backup_waits().risk(workspace, api.host.now()),
         position: Some(log::catalogue_position(catalogue.sequence())),
     })
 }

@@ -391,6 +391,8 @@ fn next(
         overdue: &|_, _| false,
         catalogue,
         has_capacity: &|_, _| true,
+        earlier_call: &|_| None,
+        session: &|_| None,
         token_hash: &|step, attempt| Digest::of(format!("{step}{attempt}").as_bytes()),
     };
     let driven = running::drive(state, &context);

@@ -344,6 +344,21 @@ impl Rules {
         self.0 >= 5
     }
 
+    /// Rules 5 and later also hold the tasks that act for a revoked principal.
+    pub const fn hold_revoked_end_users(self) -> bool {
+        self.0 >= 5
+    }
+
+    /// Rules 5 and later identify consequential effects, so that repeating one can require approval without a task.
+    pub const fn guard_repeats(self) -> bool {
+        self.0 >= 5
+    }
+
+    /// Rules 5 and later treat a tool's error as a plain failure if the call is a write, or its question was declined.
+    pub const fn trust_tool_errors(self) -> bool {
+        self.0 >= 5
+    }
+
     /// Returns the evaluator version that new plans record for their conditions.
     pub const fn condition_engine(self) -> u32 {
         if self.0 < 3 { 1 } else { CONDITION_ENGINE }

@@ -15,10 +15,46 @@ pub const CALLS_MAX: u32 = 256;
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ConcurrencyLimit {
-    /// The skill, as `skill.key`, or the action, as `skill.key/action`.
+    /// The skill, as `skill.key`, or the action, as `skill.key/action`. A step that waits for its backup has `core.backup`,
+    /// and one in the queue of an MCP server has `core.server`.
     pub of: String,
     /// The maximum number of simultaneous calls.
     pub max: u32,
+}
+
+impl ConcurrencyLimit {
+    /// Takes the place of a skill while a step is queued for its backup.
+    pub const BACKUP: &str = "core.backup";
+
+    /// Takes the place of a skill while a step is in the queue of an MCP server.
+    pub const SERVER: &str = "core.server";
+
+    /// The limits that no policy defines. They have no slots, and the executor finds out whether they delay a step.
+    pub const BUILT_IN: [&str; 2] = [Self::BACKUP, Self::SERVER];
+
+    /// Returns the limit of the calls that are unsafe to repeat, while the backup is behind.
+    pub fn backup() -> Self {
+        Self::without_slots(Self::BACKUP)
+    }
+
+    pub fn server() -> Self {
+        Self::without_slots(Self::SERVER)
+    }
+
+    fn without_slots(of: &str) -> Self {
+        Self {
+            of: of.to_owned(),
+            max: 0,
+        }
+    }
+
+    pub fn is_server(&self) -> bool {
+        self.of == Self::SERVER
+    }
+
+    pub fn is_backup(&self) -> bool {
+        self.of == Self::BACKUP
+    }
 }
 
 /// The holder of one of a limit's slots.

@@ -227,6 +227,7 @@ events! {
     ErasureRecorded(crate::events::workspace::ErasureRecorded) = "policy.erasure.recorded", Policy, [Intake, Projector];
     ErasureCompleted(crate::events::workspace::ErasureCompleted) = "policy.erasure.completed", Policy, [Projector];
     RetentionChanged(crate::events::workspace::RetentionChanged) = "policy.retention.changed", Policy, [Intake];
+    BackupWaitSet(crate::events::workspace::BackupWaitSet) = "policy.backup.set", Policy, [Intake];
     HoldPlaced(intake::HoldPlaced) = "hold.placed", Hold, [Intake];
     HoldLifted(intake::HoldLifted) = "hold.lifted", Hold, [Intake];
     ScheduleCreated(intake::ScheduleCreated) = "schedule.created", Schedule, [Intake];
@@ -280,6 +281,7 @@ events! {
     ExecutionCompleted(executor::ExecutionCompleted) = "execution.completed", Execution, [Executor];
     ExecutionFailed(executor::ExecutionFailed) = "execution.failed", Execution, [Executor];
     SlotsUpdated(executor::SlotsUpdated) = "budget.slots.updated", Budget, [Executor];
+    RepeatsUpdated(executor::RepeatsUpdated) = "budget.repeats.updated", Budget, [Executor];
 
     StepCompared(crate::events::projector::StepCompared) = "execution.step.compared", Execution, [Projector];
 

@@ -170,6 +170,17 @@ impl StepFacts {
         self.effect == Effect::Money || self.labels.contains("money")
     }
 
+    /// Returns whether the step is a payment, a message or an irreversible call. Its tool can report an error after the
+    /// effect, and nobody can take that effect back.
+    pub fn is_consequential(&self) -> bool {
+        self.effect > Effect::Write || self.moves_money()
+    }
+
+    /// Returns whether a sent call must finish even if it is cancelled, so that its outcome is known.
+    pub fn must_finish(&self) -> bool {
+        self.effect == Effect::Irreversible || self.moves_money()
+    }
+
     /// Returns the step's contribution to its plan's total. For a batch, this includes all items.
     pub fn total(&self) -> Tally {
         let total = self.batch.as_ref().map(|it| Tally {

@@ -38,6 +38,7 @@ macro_rules! message {
 pub mod access;
 pub mod action;
 pub mod approval;
+pub mod backup;
 pub mod batch;
 pub mod bounds;
 pub mod call;

@@ -1,10 +1,10 @@
-//! What a worker learns about the requester of a call.
+//! What a worker learns about the requester of a call, and about the session that the requester's calls share.
 
 use serde::{Deserialize, Serialize};
 
 use crate::{
     canonical::Digest,
-    ids::{ConnectionId, PrincipalId},
+    ids::{ConnectionId, ExecutionId, Fingerprint, PrincipalId, SkillKey, SkillVersion},
 };
 
 /// The header of a call that contains its [`Requester`], as JSON.
@@ -24,4 +24,29 @@ pub struct Requester {
     /// Calls may share state, such as a session, only if this value is equal. It differs between principals, end users
     /// and connections.
     pub session: Digest,
+    /// The [`SessionReply::session`] that approvers have approved the call for. It must not run in another one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub approved_session: Option<Fingerprint>,
+}
+
+/// The last token of the subject of a [`SessionRequest`].
+pub const SESSION_TOKEN: &str = "session";
+
+/// Has a bridge keep a requester's session for a call that waits for approval.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct SessionRequest {
+    pub skill: SkillKey,
+    pub version: SkillVersion,
+    pub requester: Requester,
+    pub execution_id: ExecutionId,
+    /// Replaces the time of the execution's earlier request, so 0 withdraws that one.
+    pub keep_ms: u64,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SessionReply {
+    /// Absent if a new session would be the same, because the server is stateless or has run only reads.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub session: Option<Fingerprint>,
 }

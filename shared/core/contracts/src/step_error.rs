@@ -87,6 +87,8 @@ step_errors! {
     ResultExpired = "RESULT_EXPIRED", Ended, Permanent;
     /// The worker had no room for the call within [`crate::hold::START_WINDOW`].
     WorkerBusy = "WORKER_BUSY", NotDone, Transient;
+    /// The call took too long to reach the worker, so it may have been held or cancelled since.
+    CallLate = "CALL_LATE", NotDone, Transient;
     InvalidRequest = "INVALID_REQUEST", NotDone, Permanent;
     InvalidInputs = "INVALID_INPUTS", NotDone, Permanent;
     UnknownAction = "UNKNOWN_ACTION", NotDone, Permanent;
@@ -108,6 +110,10 @@ step_errors! {
     ToolBrokeOff = "TOOL_BROKE_OFF", MayBeRunning, Transient;
     /// The tool reported an error, perhaps after its effect.
     ToolFailed = "TOOL_FAILED", Ended, Permanent;
+    /// The tool was told to stop, and did not report a result.
+    ToolCancelled = "TOOL_CANCELLED", MayBeRunning, Permanent;
+    /// The session in which the call was approved is gone. The step needs approval again.
+    SessionLost = "SESSION_LOST", NotDone, Transient;
     ToolBusy = "TOOL_BUSY", NotDone, Transient;
     ToolOccupied = "TOOL_OCCUPIED", NotDone, Transient;
     ToolUnreachable = "TOOL_UNREACHABLE", NotDone, Transient;
@@ -144,6 +150,11 @@ impl StepError {
         matches!(self.properties().0, Aftermath::MayBeRunning)
     }
 
+    /// Returns whether the tool ran, and reported an error of its own. The action's effect then decides the outcome.
+    pub const fn is_reported_by_tool(self) -> bool {
+        matches!(self, Self::ToolFailed | Self::HandlerError)
+    }
+
     pub const fn is_retryable(self) -> bool {
         matches!(self.properties().1, Persistence::Transient)
     }
@@ -152,7 +163,7 @@ impl StepError {
     pub const fn is_queueing(self) -> bool {
         matches!(
             self,
-            Self::WorkerBusy | Self::ToolJustReady | Self::ToolOccupied
+            Self::WorkerBusy | Self::CallLate | Self::ToolJustReady | Self::ToolOccupied
         )
     }
 }

@@ -60,6 +60,9 @@ const WORKSPACE_CREATION: &str = "workspace";
 /// The ID of the aggregate returned by [`AggregateId::erasures`].
 const ERASURES: &str = "erasures";
 
+/// The ID of the aggregate returned by [`AggregateId::backup_wait`].
+const BACKUP_WAIT: &str = "backup";
+
 /// A kind of aggregate. Each ID of a kind has its own history.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum AggregateKind {
@@ -210,6 +213,14 @@ impl AggregateId {
         )
     }
 
+    /// Returns the aggregate for the calls that the next one with this effect is checked against.
+    pub fn repeats(workspace: WorkspaceId, effect: &Digest) -> Self {
+        Self::budget(
+            workspace,
+            &Digest::of_parts([b"repeats".as_slice(), effect.bytes()]),
+        )
+    }
+
     pub fn task(workspace: WorkspaceId, id: TaskId) -> Self {
         Self::new(workspace, AggregateKind::Task, id.to_string())
     }
@@ -245,6 +256,11 @@ impl AggregateId {
         Self::new(workspace, AggregateKind::Policy, ERASURES.to_owned())
     }
 
+    /// Returns the aggregate that records whether a workspace's calls wait for their backup.
+    pub fn backup_wait(workspace: WorkspaceId) -> Self {
+        Self::new(workspace, AggregateKind::Policy, BACKUP_WAIT.to_owned())
+    }
+
     /// Returns the aggregate for a hold. Placing the hold again after it was lifted continues the same history.
     pub fn hold(workspace: WorkspaceId, scope: &HoldScope) -> Self {
         Self::new(workspace, AggregateKind::Hold, scope.to_string())
@@ -264,7 +280,10 @@ impl AggregateId {
     /// Returns whether the aggregate has the kind `Policy` but contains no policy, so that no decision depends on it.
     pub fn is_workspace_setting(&self) -> bool {
         self.kind() == AggregateKind::Policy
-            && matches!(self.id(), NOTICES | WORKSPACE_CREATION | ERASURES)
+            && matches!(
+                self.id(),
+                NOTICES | WORKSPACE_CREATION | ERASURES | BACKUP_WAIT
+            )
     }
 
     pub fn workspace(&self) -> &WorkspaceId {

@@ -416,7 +416,15 @@ impl RepeatedCall {
         }
     }
 
+    /// Describes the repetition within a task.
     pub fn describe(self) -> String {
+        format!(
+            "{}, so declared steps and standing approvals do not apply",
+            self.describe_earlier()
+        )
+    }
+
+    pub fn describe_earlier(self) -> String {
         let subject = if self.outcome == RepeatedOutcome::Unresolved {
             "an earlier payment"
         } else if self.outcome == RepeatedOutcome::Retried {
@@ -441,10 +449,7 @@ impl RepeatedCall {
             RepeatedOutcome::NotAllowed => "was attempted many times without being allowed",
             RepeatedOutcome::Unknown | RepeatedOutcome::Unresolved => "had an unknown outcome",
         };
-        format!(
-            "{subject} {outcome}, in execution {}, so declared steps and standing approvals do not apply",
-            self.execution_id
-        )
+        format!("{subject} {outcome}, in execution {}", self.execution_id)
     }
 }
 

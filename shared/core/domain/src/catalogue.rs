@@ -28,7 +28,8 @@ use contracts::{
 use semver::Version;
 
 use crate::{
-    hold::ActiveHolds, notices::Notices, principal::directory::Directory, restore::Restores,
+    backup_wait::BackupWaits, hold::ActiveHolds, notices::Notices, principal::directory::Directory,
+    restore::Restores,
 };
 
 /// The skills, policies and holds as of [`Catalogue::sequence`]. Cloning is cheap because manifests and policy
@@ -45,6 +46,7 @@ pub struct Catalogue {
     notices: BTreeMap<WorkspaceId, Notices>,
     principals: Arc<Directory>,
     restores: Restores,
+    backup_waits: BackupWaits,
     /// The IDs of enabled schedules. Deciders do not need to know what a schedule submits.
     schedules: BTreeMap<WorkspaceId, BTreeSet<ScheduleId>>,
     workspaces: Workspaces,
@@ -126,6 +128,7 @@ impl Catalogue {
             notices: BTreeMap::new(),
             principals: Arc::default(),
             restores: Restores::default(),
+            backup_waits: BackupWaits::default(),
             schedules: BTreeMap::new(),
             workspaces: BTreeMap::new(),
         }
@@ -162,6 +165,10 @@ impl Catalogue {
         }
     }
 
+    pub fn backup_waits(&self) -> &BackupWaits {
+        &self.backup_waits
+    }
+
     /// Returns the sequence of the last applied event.
     pub fn sequence(&self) -> u64 {
         self.sequence
@@ -177,9 +184,11 @@ impl Catalogue {
     pub fn apply(&mut self, sequence: u64, recorded: &RecordedEvent) {
         self.advance_to(sequence);
         let workspace = recorded.subject.aggregate.workspace();
+        self.backup_waits.note_rules(recorded.event.rules());
         let creation = self.workspaces.entry(workspace.clone()).or_default();
         match &recorded.event {
             Event::WorkspaceCreated(event) => *creation = Some(Arc::clone(event)),
+            Event::BackupWaitSet(event) => self.backup_waits.set(workspace, event),
             Event::SkillInstallRequested(event) => {
                 self.pending_installations.insert(
                     (workspace.clone(), event.installation_id),
@@ -307,6 +316,7 @@ impl Catalogue {
             | Event::StepOffered(_)
             | Event::StepClaimed(_)
             | Event::SlotsUpdated(_)
+            | Event::RepeatsUpdated(_)
             | Event::StepStarted(_)
             | Event::StepAccepted(_)
             | Event::QuestionAsked(_)

@@ -8,6 +8,8 @@
 //! * [`version`]: the check that a replacement does not overwrite a change that its author has not seen
 //! * [`execution`]: the execution and its deciders, one module per writer
 //! * [`budget`]: budget totals; [`slots`]: the holders of a concurrency limit
+//! * [`backup_wait`]: whether calls wait for their backup
+//! * [`repeats`]: the calls whose effect only a person can allow again
 //! * [`task`]: what an agent has read, declared and been allowed across its calls
 //! * [`diff`]: the differences between two values
 //! * [`incident`]: errors that need an operator's attention
@@ -15,6 +17,7 @@
 //! * [`erasure`]: which histories can be erased, and what remains of them; [`retention`]: how long they are kept
 //! * [`evidence`]: proofs for third parties that the log was not modified
 
+pub mod backup_wait;
 pub mod budget;
 pub mod catalogue;
 pub mod diff;
@@ -27,6 +30,7 @@ pub mod notices;
 pub mod policy;
 pub mod principal;
 pub mod record;
+pub mod repeats;
 pub mod restore;
 pub mod retention;
 pub mod schedule;

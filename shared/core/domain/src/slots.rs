@@ -183,7 +183,11 @@ pub fn release_of(
             .into_iter()
             .flatten()
             .fold(TIMEOUT_MS_DEFAULT, u64::max);
-        Release::At(failure.failed_at.plus_ms(longest))
+        // After a restore, the failure is recorded long after the call has timed out.
+        let started_at = step.and_then(|it| it.last_started_at);
+        let restored = started_at.filter(|it| Some(*it) < catalogue.restores().epoch());
+        let ended_at = restored.map_or(failure.failed_at, |it| it.plus_ms(longest));
+        Release::At(ended_at.min(failure.failed_at).plus_ms(longest))
     }))
 }
 

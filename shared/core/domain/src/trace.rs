@@ -234,9 +234,11 @@ const fn unmasked_fields(event: EventName) -> &'static [&'static str] {
         EventName::BatchStarted => &["runId", "items", "inputsDigest", "catalogue"],
         EventName::BatchFinished => &["runId", "completed", "failed"],
         EventName::SlotsUpdated => &["limit", "holders"],
+        EventName::RepeatsUpdated => &["calls"],
         EventName::NoticeTestRequested => &["destination"],
         EventName::WorkspaceCreated => &["adminId"],
         EventName::RetentionChanged => &["changedAt"],
+        EventName::BackupWaitSet => &["acceptedUntil", "setAt"],
         EventName::ErasureRequested => &["requestedAt", "includeUnresolved"],
         EventName::ErasureCancelled => &["cancelledAt"],
         EventName::ErasureRecorded => &["executions", "tasks"],
@@ -372,6 +374,7 @@ pub fn actor(event: &Event) -> Option<&Actor> {
         Event::NoticeTestRequested(event) => Some(&event.by),
         Event::WorkspaceCreated(event) => Some(&event.by),
         Event::RetentionChanged(event) => Some(&event.by),
+        Event::BackupWaitSet(event) => Some(&event.by),
         Event::ErasureRequested(event) => Some(&event.by),
         Event::ErasureCancelled(event) => Some(&event.by),
         Event::HoldPlaced(event) => Some(&event.by),
@@ -407,6 +410,7 @@ pub fn actor(event: &Event) -> Option<&Actor> {
         | Event::SkillRejected(_)
         | Event::BudgetUpdated(_)
         | Event::SlotsUpdated(_)
+        | Event::RepeatsUpdated(_)
         | Event::PolicyActivated(_)
         | Event::PolicyRefused(_)
         | Event::NoticesReported(_)
@@ -494,6 +498,7 @@ pub fn step_of(event: &Event) -> Option<&StepId> {
         | Event::NoticeTestRequested(_)
         | Event::WorkspaceCreated(_)
         | Event::RetentionChanged(_)
+        | Event::BackupWaitSet(_)
         | Event::ErasureRequested(_)
         | Event::ErasureCancelled(_)
         | Event::ErasureCompleted(_)
@@ -517,6 +522,7 @@ pub fn step_of(event: &Event) -> Option<&StepId> {
         | Event::TaskResultRecorded(_)
         | Event::BudgetUpdated(_)
         | Event::SlotsUpdated(_)
+        | Event::RepeatsUpdated(_)
         | Event::PolicyActivated(_)
         | Event::PolicyRefused(_)
         | Event::ExecutionStarted(_)

@@ -180,6 +180,8 @@ impl<'a> DryRun<'a> {
             in_flight: &|_, _| true,
             overdue: &|_, _| false,
             has_capacity: &|_, _| true,
+            earlier_call: &|_| None,
+            session: &|_| None,
             catalogue: &self.workspace.catalogue,
             token_hash: &|_, _| TOKEN_HASH,
         };

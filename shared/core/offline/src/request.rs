@@ -138,6 +138,7 @@ impl Request {
             schedule: None,
             repeats: None,
             epoch: None,
+            request_id: None,
         })
     }
 

@@ -6,10 +6,12 @@
 //! * `tasks`: the task that verdicts read and record calls in
 //! * `forecast`: the combined budget usage of one plan's steps
 //! * `payments`: the total money moved by one execution's effects
+//! * `effects`: identifies the effects that are guarded against repetition
 //! * `claims`: protects installed skills from conflicting installations
 
 mod batches;
 mod claims;
+mod effects;
 pub mod executions;
 pub(crate) mod forecast;
 pub(crate) mod ledger;

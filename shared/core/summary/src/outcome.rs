@@ -337,14 +337,20 @@ fn stopped(sources: Sources<'_>, step: &StepSummary) -> Described {
         let outcome = (Outcome::Failed, "Not done, resolved");
         return Described::decided(sources, outcome, &decision);
     }
-    let error = code.and_then(StepError::parse);
-    let was_unsent =
-        code.is_none() || error.is_some_and(|it| it.is_retryable() || it == StepError::CalledOff);
-    if was_unsent && let Some(cancelled) = cancelled(sources) {
+    if !step.has_own_error()
+        && let Some(cancelled) = cancelled(sources)
+    {
         return cancelled;
     }
     if let Some(batch) = step.batch.as_ref().filter(|it| it.failed > 0) {
-        let cause = format!("{} failed", count(batch.failed.into(), "item"));
+        let mut cause = format!("{} failed", count(batch.failed.into(), "item"));
+        let steps = sources.record.steps.iter().flatten();
+        let unknown = steps
+            .filter(|it| it.item_of.as_ref() == Some(&step.id) && it.may_have_been_done.is_some())
+            .count();
+        if unknown > 0 {
+            cause = format!("{cause}, of which {unknown} may have taken effect");
+        }
         return Described::new(
             Outcome::Failed,
             "Failed",
@@ -428,6 +434,9 @@ fn running(sources: Sources<'_>, step: &StepSummary) -> Described {
             need.user,
             need.describe().replace('`', "")
         ),
+        _ if step.queued.as_ref().is_some_and(|it| it.limit.is_backup()) => {
+            "Waiting for the backup"
+        }
         _ if step.queued.is_some() => "Queued behind other calls",
         _ if step.awaited_answer.is_some() => "Waiting for the requester's answer",
         _ if step.awaited_signal.is_some() => "Waiting for a signal",

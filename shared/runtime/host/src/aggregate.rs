@@ -208,6 +208,36 @@ impl Aggregate for domain::slots::Slots {
     }
 }
 
+impl Aggregate for domain::backup_wait::BackupWait {
+    fn empty() -> Self {
+        Self::default()
+    }
+
+    fn evolve(self, recorded: &RecordedEvent) -> Self {
+        Self::evolve(self, recorded)
+    }
+
+    fn head(&self) -> Option<&Head> {
+        self.head.as_ref()
+    }
+}
+
+impl Aggregate for domain::repeats::Repeats {
+    const RESTORED_FROM_LAST: Option<usize> = Some(1);
+
+    fn empty() -> Self {
+        Self::default()
+    }
+
+    fn evolve(self, recorded: &RecordedEvent) -> Self {
+        Self::evolve(self, recorded)
+    }
+
+    fn head(&self) -> Option<&Head> {
+        self.head.as_ref()
+    }
+}
+
 impl Aggregate for Holds {
     fn empty() -> Self {
         Self::default()

@@ -3,11 +3,12 @@
 
 use std::time::Duration;
 
-use contracts::{ids::StepId, time::Timestamp};
+use contracts::ids::WorkspaceId;
+use domain::catalogue::Catalogue;
 
 use crate::process::Host;
 
-/// After this time the call proceeds anyway, so that an outage of the storage does not stop work.
+/// After this time the backup counts as behind.
 const WAIT_MAX: Duration = Duration::from_secs(3);
 
 impl Host {
@@ -16,13 +17,22 @@ impl Host {
         self.journal.await_backup(WAIT_MAX).await == Some(false)
     }
 
-    /// Returns whether it waited, in which case the attempt may have been held or cancelled since.
-    pub async fn await_backup(&self, step: &StepId, timeout_at: Timestamp) -> bool {
-        let remaining = Duration::from_millis(timeout_at.since_ms(self.now()));
-        let is_backed_up = self.journal.await_backup(WAIT_MAX.min(remaining / 2)).await;
-        if is_backed_up == Some(false) {
-            tracing::warn!(%step, "the backup is behind: sending a call that a restore would not know of");
+    /// Waits for the backup, and returns whether it finished or the workspace accepts the risk.
+    pub async fn may_send_unrepeatable(
+        &self,
+        workspace: &WorkspaceId,
+        catalogue: &Catalogue,
+    ) -> bool {
+        if !self.is_backup_behind().await {
+            return true;
         }
-        is_backed_up.is_some()
+        let is_accepted = catalogue
+            .backup_waits()
+            .risk(workspace, self.now())
+            .is_some();
+        if is_accepted {
+            tracing::warn!(%workspace, "the backup is behind: sending calls that a restore would not know of");
+        }
+        is_accepted
     }
 }

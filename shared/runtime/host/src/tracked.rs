@@ -52,6 +52,8 @@ pub struct Tracked<A> {
     /// An event that the broker delivered before the state was first loaded. The load then reads only the preceding
     /// events.
     delivered: Option<RecordedEvent>,
+    /// Whether the leaders have confirmed the loaded state, which matters if it has no events.
+    is_confirmed: bool,
 }
 
 impl<A: Aggregate> Tracked<A> {
@@ -69,6 +71,7 @@ impl<A: Aggregate> Tracked<A> {
             as_of: AsOf::now(host.journal.as_ref()),
             trust: Trust::Full,
             delivered: None,
+            is_confirmed: false,
         }
     }
 
@@ -191,6 +194,7 @@ impl<A: Aggregate> Tracked<A> {
             as_of,
             trust: Trust::Full,
             delivered: None,
+            is_confirmed: read == ReadConsistency::Confirmed,
         };
         Ok(events)
     }
@@ -209,6 +213,11 @@ impl<A: Aggregate> Tracked<A> {
             Trust::NotLoaded | Trust::NeedsReload => None,
         };
         let journal = host.journal.as_ref();
+        let was_absent = self.is_confirmed && head.is_none() && matches!(self.trust, Trust::Full);
+        if was_absent && !journal.was_created(aggregate).await? && host.is_fresh(self.as_of) {
+            self.as_of.at = at;
+            return Ok(LoadedEvents::Incremental(Vec::new()));
+        }
         let since = aggregate::events_after(journal, aggregate, known, self.as_of.epoch).await?;
         let Some(events) = since else {
             let events = self

@@ -7,7 +7,7 @@
 //! * `append`: stores events individually (`publish`), in a group commit (`group`) or in a `pipeline`;
 //!   `append_start` tracks the age of an append, and `group_client` groups appends for other connections
 //! * `load`, `direct`, `archived`, `archived_windows`, `objects`: read live and archived histories, and large payloads
-//! * `follow`, `consume`, `push_consumer`: stream readers and durable consumers
+//! * `follow`, `consume`, `push_consumer`: stream readers and durable consumers; `shared_feed`: one reader for many short waits
 //! * `archiver`: archives and purges old events; `servers`: server disk usage and versions
 //! * `tier`: whether the log has a storage; `storage_admin`: gives it one; `index`, `segments`: find and read events there
 //! * `shipper`, `recovery_point`, `cleaner`: the continuous backup; `erasure`: hides and deletes erased data
@@ -63,6 +63,7 @@ mod segments;
 mod serve;
 mod servers;
 mod settings;
+mod shared_feed;
 mod shipper;
 mod skill_call;
 mod snapshot;
@@ -171,11 +172,18 @@ impl Connection for JetStreamJournal {
         self.tier.fence(&self.link).await
     }
 
+    async fn has_external_backup(&self) -> bool {
+        // A directory that does not respond is on another machine.
+        let checking = tokio::time::timeout(
+            std::time::Duration::from_secs(1),
+            self.tier.may_outlast_broker(),
+        );
+        checking.await.unwrap_or(true)
+    }
+
     async fn await_backup(&self, limit: std::time::Duration) -> Option<bool> {
-        match tokio::time::timeout(limit, self.tier.may_outlast_broker()).await {
-            Ok(true) => {}
-            Ok(false) => return None,
-            Err(_) => return Some(false),
+        if !self.has_external_backup().await {
+            return None;
         }
         let request = || {
             self.link
@@ -247,6 +255,11 @@ impl Aggregates for JetStreamJournal {
 
     async fn exists(&self, aggregate: &AggregateId) -> Result<bool, Unavailable> {
         self.is_stored(aggregate).await
+    }
+
+    async fn was_created(&self, aggregate: &AggregateId) -> Result<bool, Unavailable> {
+        let stream = self.count.stream_of(aggregate);
+        Ok(self.leader_head(aggregate, stream).await?.is_some())
     }
 
     async fn legacy_budget_totals(

@@ -133,8 +133,13 @@ pub trait Connection: Send + Sync {
         Ok(None)
     }
 
+    /// Returns `false` if there is no storage, or if it is in `up`'s data directory and would be lost with the broker.
+    async fn has_external_backup(&self) -> bool {
+        false
+    }
+
     /// Waits until the backup has every stored event, and returns whether that happened in time. Returns `None` at once
-    /// if there is no storage, or if it is in `up`'s data directory and would be lost with the broker.
+    /// without an [external backup](Self::has_external_backup).
     async fn await_backup(&self, _limit: std::time::Duration) -> Option<bool> {
         None
     }
@@ -223,6 +228,11 @@ pub trait Aggregates: Send + Sync {
     /// aggregate may exist. The broker's optimistic concurrency check alone is not enough: it succeeds again once
     /// all events are archived, and also when the broker cannot read its own data.
     async fn exists(&self, aggregate: &AggregateId) -> Result<bool, Unavailable>;
+
+    /// Like [`Self::exists`], for an aggregate that was absent so recently that none of its events can have been purged.
+    async fn was_created(&self, aggregate: &AggregateId) -> Result<bool, Unavailable> {
+        self.exists(aggregate).await
+    }
 
     /// Reads the budget totals that an earlier release stored outside the log. Totals that were never stored, or
     /// whose budget period has ended, are omitted.

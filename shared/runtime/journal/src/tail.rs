@@ -14,6 +14,9 @@ pub enum Scope {
     Stream(StreamId),
     /// The events of one aggregate.
     Aggregate(AggregateId),
+    /// The same, for a wait that starts at an event which was just written or read. Such waits share one consumer, so a
+    /// position beyond the end may not be rejected.
+    Outcome(AggregateId),
     /// The live events of these types, across all aggregates. Events that are archived before they are read are
     /// skipped.
     Live(Vec<EventName>),

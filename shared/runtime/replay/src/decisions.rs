@@ -101,8 +101,8 @@ fn derive_verdict(
 
 /// Derives a budget's new total from the previous one.
 pub fn derive_budget(state: &Budget, recorded: &RecordedEvent) -> Derivation {
-    if let Event::SlotsUpdated(_) = &recorded.event {
-        // The order in which executors claim slots is an input, not a decision.
+    if let Event::SlotsUpdated(_) | Event::RepeatsUpdated(_) = &recorded.event {
+        // The order in which executors claim slots or guard calls is an input, not a decision.
         return Derivation::Unvalidated;
     }
     let Event::BudgetUpdated(event) = &recorded.event else {

@@ -13,6 +13,7 @@ use compiler::{
 };
 use contracts::{
     canonical::Digest,
+    concurrency::ConcurrencyLimit,
     event::Event,
     events::executor::{QuestionAsked, StepAccepted, StepCompleted, StepFailed},
     ids::{EventId, Incarnation, StepId},
@@ -87,10 +88,27 @@ fn candidate_events(
             // An overdue attempt is finished in the same way as a lost one, which `candidate_inputs` already
             // covers.
             overdue: &|_, _| false,
-            has_capacity: &|step, _| {
+            has_capacity: &|step, limit| {
+                if ConcurrencyLimit::BUILT_IN.contains(&limit) {
+                    return !awaited(limit, state, &recorded.event, step);
+                }
                 matches!(&recorded.event, Event::StepStarted(it) if it.step_id == *step)
                     || matches!(&recorded.event, Event::StepProposed(it) if it.step_id == *step)
                     || matches!(&recorded.event, Event::StepOffered(_))
+            },
+            earlier_call: &|step| {
+                let Event::StepProposed(proposed) = &recorded.event else {
+                    return None;
+                };
+                proposed
+                    .repeats
+                    .filter(|_earlier| proposed.step_id == *step)
+            },
+            session: &|_| {
+                let Event::StepBlocked(blocked) = &recorded.event else {
+                    return None;
+                };
+                blocked.session.clone()
             },
             catalogue,
             token_hash: &|_, _| inputs.token_hash,
@@ -104,6 +122,17 @@ fn candidate_events(
         }
     }
     possible
+}
+
+/// Returns whether a step waited for a built-in limit when `event` was decided.
+fn awaited(limit: &str, state: &Execution, event: &Event, id: &StepId) -> bool {
+    if step_of(event) == Some(id) {
+        return matches!(event, Event::StepQueued(it) if it.limit.of == limit);
+    }
+    let queued = state
+        .valid_state()
+        .and_then(|it| it.step(id)?.queued.as_ref());
+    queued.is_some_and(|it| it.limit.of == limit)
 }
 
 /// A lapse is stored together with the next events of other steps. Its own step continues only after those.

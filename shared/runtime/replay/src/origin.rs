@@ -79,6 +79,7 @@ pub fn requested_at(event: &Event) -> Option<Timestamp> {
         Event::ErasureRecorded(event) => event.erased_at,
         Event::ErasureCompleted(event) => event.completed_at,
         Event::RetentionChanged(event) => event.changed_at,
+        Event::BackupWaitSet(event) => event.set_at,
         Event::ErasureRequested(event) => event.requested_at,
         Event::ErasureCancelled(event) => event.cancelled_at,
         Event::HoldPlaced(event) => event.placed_at,

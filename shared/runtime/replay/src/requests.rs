@@ -107,7 +107,12 @@ pub fn derive(
             intake::comment(execution, &event.text, &event.by, event.commented_at)
         }),
         Event::CallerReported(event) => derive_request(state, |execution| {
-            intake::report_caller(execution, event.state, &event.by, event.reported_at)
+            intake::report_caller(
+                execution,
+                (event.state, event.request_id.as_ref()),
+                &event.by,
+                event.reported_at,
+            )
         }),
         Event::StepCompared(event) => derive_compared(state, event),
         Event::StepClaimed(event) => derive_request(state, |execution| {

@@ -42,6 +42,10 @@ async def handle(call: Call) -> Output:
     if about == "later":
         reports.add(asyncio.create_task(later(call)))
         return call.accept(within_s=60)
+    if about == "endless":
+        effect("waiting")
+        await asyncio.to_thread(call.cancelled.wait)
+        raise Failure("STOPPED", "the handler stopped")
     done = effect(about)
     if about == "circular":
         done["self"] = done

@@ -64,7 +64,10 @@ export function govern(plane, skillKey, tools, { waitMs = 120_000, pause = false
             catch (error) {
                 const message = messageOf(error);
                 const mayHaveBeenDone = hasStarted && !hadNoEffect?.(error);
-                await report(plane, { ...ticket, outcome: 'failed', error: message, mayHaveBeenDone });
+                // After the tool's own error, the action's effect decides.
+                const wasAborted = error instanceof Error && error.name === 'AbortError';
+                const stated = mayHaveBeenDone && !wasAborted ? {} : { mayHaveBeenDone };
+                await report(plane, { ...ticket, outcome: 'failed', error: message, ...stated });
                 if (error instanceof Error && !isEqual(inputs, response.inputs)) {
                     const note = `An approver changed the arguments to ${stringifyExact(response.inputs)}.`;
                     // Some errors, such as `DOMException`, have no setter for their message.

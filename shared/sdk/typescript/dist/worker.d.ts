@@ -32,6 +32,8 @@ export interface Call<Inputs = Record<string, unknown>> {
     attempt: number;
     /** True if an earlier call with this key was interrupted and may have taken effect. */
     mayHaveBeenDone: boolean;
+    /** Aborted once the call is cancelled. The handler can then stop early, and throw `Failure` if nothing has happened. */
+    signal: AbortSignal;
     /** W3C trace context. */
     traceparent?: string;
     /** Indicates that the work continues after the response. Report the outcome with `Worker.report`. */
@@ -110,7 +112,7 @@ export type Connect = (options: {
 /** The connection methods that a worker uses. */
 export interface Connection {
     subscribe(subject: string, options: {
-        queue: string;
+        queue?: string;
         callback: (error: Error | null, message: Message) => void;
     }): {
         drain(): Promise<void>;

@@ -19,6 +19,12 @@ const OTHER_VERSION = JSON.stringify({
     error: { code: 'NOT_SERVED', message: 'this worker runs another version of the skill', retryable: false },
     unavailable: { waitMs: BUSY_WAIT_MS },
 });
+const LATE = JSON.stringify({
+    error: { code: 'CALL_LATE', message: 'the call reached the worker too late to start', retryable: true },
+    unavailable: { waitMs: BUSY_WAIT_MS },
+});
+/** The number of cancellations that are kept. A call that a cancellation has overtaken arrives within seconds. */
+const CANCELLATIONS_MAX = 1_024;
 /** How long a worker waits for the broker during shutdown. */
 const CONFIRMED_WITHIN_MS = 2_000;
 /** Thrown by a handler to report that the effect did not occur. */
@@ -55,6 +61,12 @@ export class Worker {
     #atWork = new Set();
     /** The calls that wait for room, oldest first. */
     #waiting = new Set();
+    /** The running calls, by idempotency key. */
+    #running = new Map();
+    /** The recent cancellations, oldest first. */
+    #cancelled = [];
+    /** The end of the start window of each call that has just been returned as late, by idempotency key. */
+    #late = new Map();
     /** The number of disconnects. The broker allows a response only on the connection that received the call. */
     #connection = 0;
     constructor(options = {}) {
@@ -125,6 +137,15 @@ export class Worker {
         void this.#watch(connection);
         const subscriptions = Array.from(this.#actions.keys(), (name) => {
             const subject = `cp.skill.${workspace}.${name}`;
+            // Only one worker has the call, so this subscription joins no queue group.
+            connection.subscribe(`${subject}.cancel`, {
+                callback: (error, message) => {
+                    if (error)
+                        this.#log(`cannot receive cancellations on ${subject}: ${error.message}`);
+                    else
+                        this.#cancel(`${subject}.cancel`, message);
+                },
+            });
             // Calls are distributed among the workers in a queue group.
             return connection.subscribe(subject, {
                 queue: 'worker',
@@ -236,17 +257,51 @@ export class Worker {
             }
         }
     }
+    #cancel(subject, message) {
+        if (message.subject !== subject || !message.reply?.startsWith(CALLER_INBOX)) {
+            this.#log(`rejected a message on ${subject}: not from the executor`);
+            return;
+        }
+        const cancellation = JSON.parse(message.string());
+        if (this.#cancelled.push(cancellation) > CANCELLATIONS_MAX)
+            this.#cancelled.shift();
+        const running = this.#running.get(cancellation.idempotencyKey);
+        if (running && running.attempt <= cancellation.attempt)
+            running.cancellation.abort();
+        message.respond('');
+    }
+    /** Returns the end of a call's start window, or undefined if it has used too much of it on the way. */
+    #startBy(message) {
+        const now = performance.now();
+        const age = Math.max(0, Date.now() - (Number(message.headers?.get('Cp-Sent-At')) || Date.now()));
+        if (age <= START_WINDOW_MS / 2)
+            return now + START_WINDOW_MS - age;
+        for (const [key, end] of this.#late)
+            if (end <= now)
+                this.#late.delete(key);
+        const key = message.headers?.get('Idempotency-Key') ?? '';
+        // A call that follows this worker's own reply was sent after it, whatever the clocks say.
+        const end = this.#late.get(key);
+        if (end === undefined)
+            this.#late.set(key, now + START_WINDOW_MS);
+        return end;
+    }
     #take(subject, message) {
         if (message.subject !== subject || !message.reply?.startsWith(CALLER_INBOX)) {
             this.#log(`rejected a message on ${subject}: not a call from the executor`);
             return;
         }
         const connection = this.#connection;
-        const startBy = performance.now() + START_WINDOW_MS;
+        const startBy = this.#startBy(message);
+        if (startBy === undefined) {
+            this.#log('returned a call, because it arrived too late or the clock on this machine is ahead');
+            message.respond(LATE);
+            return;
+        }
         const expiry = setTimeout(() => {
             this.#waiting.delete(begin);
             this.#return(message, connection);
-        }, START_WINDOW_MS);
+        }, startBy - performance.now());
         const begin = async () => {
             clearTimeout(expiry);
             // A handler that blocks the event loop also delays the timer.
@@ -319,6 +374,10 @@ export class Worker {
             throw new Failure('UNKNOWN_ACTION', `this worker has no handler for \`${name}\``);
         check(action, inputs);
         const ticket = { executionId, stepId, token: message.headers?.get('Cp-Token') ?? '' };
+        const isCancelled = this.#cancelled.some((it) => it.idempotencyKey === key && body.attempt <= it.attempt);
+        if (isCancelled && !this.#running.has(key)) {
+            throw new Failure('CALLED_OFF', 'the call was cancelled before it started');
+        }
         // The caller stops waiting at the deadline, so a call must not start after it.
         const isInTime = Date.parse(body.deadline) > Date.now();
         const next = this.#memory.begin(key, runId, ticket, { repeat: action.mayRepeat, act: isInTime }, body.attempt);
@@ -332,9 +391,12 @@ export class Worker {
             this.#log(`${label} not started: ${reason}`);
             return undefined;
         }
+        const cancellation = new AbortController();
+        this.#running.set(key, { attempt: body.attempt, cancellation });
         const call = {
             ...{ inputs, key, skill, action: body.action, executionId, stepId, runId, attempt: body.attempt },
             mayHaveBeenDone: next.isInDoubt,
+            signal: cancellation.signal,
             traceparent: message.headers?.get('traceparent') || undefined,
             accept: (withinMs) => new Accepted(withinMs),
         };
@@ -361,6 +423,9 @@ export class Worker {
             const trace = error instanceof Error ? error.stack : error;
             this.#log(`${label} threw an error; throw \`Failure\` if the effect did not occur\n${trace}`);
             return undefined;
+        }
+        finally {
+            this.#running.delete(key);
         }
         this.#log(`${label} attempt=${call.attempt}: done`);
         return answer;

@@ -754,6 +754,22 @@ export interface ApprovalListOutput {
   total: number;
 }
 
+/**
+ * `controlPlane.backup.require`: Makes each call that is unsafe to repeat wait until it is backed up, if the storage is
+ * outside the data directory. Not in the reference contract.
+ */
+export interface BackupRequireInput {
+  /** For this long, such a call waits at most 3 seconds. After a restore, it can then run a second time. */
+  acceptRiskMs?: number;
+  reason?: string;
+}
+
+export interface BackupRequireOutput {
+  acceptedUntil?: string;
+  /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
+  position: string;
+}
+
 export type AmountUnit = "major" | "minor";
 
 /** The order of day, month and year in a date such as 01/02/2026. */
@@ -977,7 +993,7 @@ export interface HookSettings {
 /** An external condition that an execution is waiting for. */
 export type WaitingFor =
   "draft" | "start" | "approval" | "resume" | "retry" | "completion" | "time" | "hold" | "signal" | "capacity" |
-  "connection" | "caller";
+  "connection" | "caller" | "backup";
 
 export interface CallAuthorizeOutput {
   /** If `pending`: the deciding reason, if the call waits for approval. */
@@ -1029,7 +1045,10 @@ export interface CallReportInput {
    */
   errorCode?: string;
   executionId: string;
-  /** For a failed call: `false` if it certainly had no effect, so that it can be repeated. Defaults to `true`. */
+  /**
+   * For a failed call: `false` if it certainly had no effect, so that it can be repeated. By default, the action's
+   * effect decides: only a payment, a message or an irreversible call may have been done.
+   */
   mayHaveBeenDone?: boolean;
   outcome: ReportedOutcome;
   /** The output of a completed call. */
@@ -1514,18 +1533,26 @@ export type CallerState = "disconnected" | "waiting" | "collected";
  */
 export interface ExecutionCallerReportInput {
   executionId: string;
+  /**
+   * The caller's own ID for the request that waits for the result. Once that request is reported as disconnected, it
+   * cannot collect the result, because nobody reads its response.
+   */
+  requestId?: string;
   state: CallerState;
 }
 
 export interface ExecutionCallerReportOutput {
   executionId: string;
+  /** True if `requestId` identifies the request that created the execution. */
+  isFirstRequest?: boolean;
   /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
   position?: string;
   status: Status;
 }
 
 /**
- * `controlPlane.execution.cancel`: Cancels an execution. No new steps start, and steps in flight are allowed to finish.
+ * `controlPlane.execution.cancel`: Cancels an execution. No new steps start. Running tools are told to stop, but
+ * payments and irreversible calls finish.
  */
 export interface ExecutionCancelInput {
   /** The acting principal. Specifying anyone other than the caller requires the `act-as` grant. */
@@ -1794,7 +1821,10 @@ export interface Doubt {
 export interface ConcurrencyLimit {
   /** The maximum number of simultaneous calls. */
   max: number;
-  /** The skill, as `skill.key`, or the action, as `skill.key/action`. */
+  /**
+   * The skill, as `skill.key`, or the action, as `skill.key/action`. A step that waits for its backup has
+   * `core.backup`, and one in the queue of an MCP server has `core.server`.
+   */
   of: string;
 }
 
@@ -2118,8 +2148,16 @@ export interface ExecutionListInput {
   mode?: Mode | Mode[];
   /** The number of items to skip. Cannot be combined with `cursor`. */
   offset?: number;
-  /** Filters by requester, and also matches what this principal requested on behalf of others. */
+  /**
+   * Filters by requester, and also matches what this principal requested on behalf of others, and the tasks that act
+   * for them.
+   */
   ownerId?: string;
+  /**
+   * Filters by the start of a `requestId` from `intent.submit` or `execution.caller.report`. Matches only unfinished
+   * executions.
+   */
+  requestId?: string;
   riskTier?: RiskTier | RiskTier[];
   /** Filters by the schedule that submitted the execution. */
   scheduleId?: string;
@@ -2419,7 +2457,7 @@ export interface ExecutionRetryManyOutput {
 
 /**
  * `controlPlane.execution.shutdown`: Identical to `controlPlane.execution.abort`. Every way of ending a run early
- * behaves the same: no new steps start, and steps in flight are allowed to finish.
+ * behaves like `controlPlane.execution.cancel`.
  */
 export interface ExecutionShutdownInput {
   reason?: string;
@@ -2658,7 +2696,18 @@ export interface HoldLiftOutput {
 /** `controlPlane.hold.list`: Lists the active holds. Not in the reference contract. */
 export type HoldListInput = Record<string, unknown>;
 
+/**
+ * Calls that are unsafe to repeat are sent without their backup. It has no fields if the installation is older than the
+ * wait, and nobody has required it.
+ */
+export interface BackupRisk {
+  acceptedBy?: string;
+  acceptedUntil?: string;
+}
+
 export interface HoldListOutput {
+  /** Absent if a failing backup holds the calls that are unsafe to repeat. */
+  backupRisk?: BackupRisk;
   holds: Hold[];
   /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
   position?: string;
@@ -2796,6 +2845,11 @@ export interface IntentSubmitInput {
   /** Additional data. Set `playbook` and `params` to use a playbook of an installed skill. */
   metadata?: Record<string, unknown>;
   mode?: Mode;
+  /**
+   * The caller's own ID for this request, by which `execution.list` finds a new execution. It is not compared with that
+   * of an identical request.
+   */
+  requestId?: string;
   start?: Start;
   /** The text of the intent, up to 64 KiB in UTF-8. */
   text: string;
@@ -4883,6 +4937,7 @@ export interface Operations {
   "access.list": { input: AccessListInput; output: AccessListOutput };
   "action.list": { input: ActionListInput; output: ActionListOutput };
   "approval.list": { input: ApprovalListInput; output: ApprovalListOutput };
+  "backup.require": { input: BackupRequireInput; output: BackupRequireOutput };
   "batch.preview": { input: BatchPreviewInput; output: BatchPreviewOutput };
   "call.authorize": { input: CallAuthorizeInput; output: CallAuthorizeOutput };
   "call.report": { input: CallReportInput; output: CallReportOutput };

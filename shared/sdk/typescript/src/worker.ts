@@ -24,6 +24,12 @@ const OTHER_VERSION = JSON.stringify({
   unavailable: { waitMs: BUSY_WAIT_MS },
 });
 
+const LATE = JSON.stringify({
+  error: { code: 'CALL_LATE', message: 'the call reached the worker too late to start', retryable: true },
+  unavailable: { waitMs: BUSY_WAIT_MS },
+});
+/** The number of cancellations that are kept. A call that a cancellation has overtaken arrives within seconds. */
+const CANCELLATIONS_MAX = 1_024;
 /** How long a worker waits for the broker during shutdown. */
 const CONFIRMED_WITHIN_MS = 2_000;
 
@@ -65,6 +71,8 @@ export interface Call<Inputs = Record<string, unknown>> {
   attempt: number;
   /** True if an earlier call with this key was interrupted and may have taken effect. */
   mayHaveBeenDone: boolean;
+  /** Aborted once the call is cancelled. The handler can then stop early, and throw `Failure` if nothing has happened. */
+  signal: AbortSignal;
   /** W3C trace context. */
   traceparent?: string;
   /** Indicates that the work continues after the response. Report the outcome with `Worker.report`. */
@@ -137,7 +145,7 @@ export type Connect = (options: {
 export interface Connection {
   subscribe(
     subject: string,
-    options: { queue: string; callback: (error: Error | null, message: Message) => void },
+    options: { queue?: string; callback: (error: Error | null, message: Message) => void },
   ): { drain(): Promise<void> };
   status(): AsyncIterable<{ type: string; error?: Error }>;
   flush(): Promise<void>;
@@ -176,6 +184,11 @@ interface Body {
   inputs: Record<string, unknown>;
 }
 
+interface Cancellation {
+  idempotencyKey: string;
+  attempt: number;
+}
+
 /** Runs handlers for the executor's calls, once per idempotency key. */
 export class Worker {
   readonly #options: WorkerOptions;
@@ -187,6 +200,12 @@ export class Worker {
   readonly #atWork = new Set<Promise<void>>();
   /** The calls that wait for room, oldest first. */
   readonly #waiting = new Set<() => Promise<void>>();
+  /** The running calls, by idempotency key. */
+  readonly #running = new Map<string, { attempt: number; cancellation: AbortController }>();
+  /** The recent cancellations, oldest first. */
+  readonly #cancelled: Cancellation[] = [];
+  /** The end of the start window of each call that has just been returned as late, by idempotency key. */
+  readonly #late = new Map<string, number>();
   /** The number of disconnects. The broker allows a response only on the connection that received the call. */
   #connection = 0;
 
@@ -271,6 +290,13 @@ export class Worker {
     void this.#watch(connection);
     const subscriptions = Array.from(this.#actions.keys(), (name) => {
       const subject = `cp.skill.${workspace}.${name}`;
+      // Only one worker has the call, so this subscription joins no queue group.
+      connection.subscribe(`${subject}.cancel`, {
+        callback: (error, message) => {
+          if (error) this.#log(`cannot receive cancellations on ${subject}: ${error.message}`);
+          else this.#cancel(`${subject}.cancel`, message);
+        },
+      });
       // Calls are distributed among the workers in a queue group.
       return connection.subscribe(subject, {
         queue: 'worker',
@@ -385,17 +411,47 @@ export class Worker {
     }
   }
 
+  #cancel(subject: string, message: Message): void {
+    if (message.subject !== subject || !message.reply?.startsWith(CALLER_INBOX)) {
+      this.#log(`rejected a message on ${subject}: not from the executor`);
+      return;
+    }
+    const cancellation: Cancellation = JSON.parse(message.string());
+    if (this.#cancelled.push(cancellation) > CANCELLATIONS_MAX) this.#cancelled.shift();
+    const running = this.#running.get(cancellation.idempotencyKey);
+    if (running && running.attempt <= cancellation.attempt) running.cancellation.abort();
+    message.respond('');
+  }
+
+  /** Returns the end of a call's start window, or undefined if it has used too much of it on the way. */
+  #startBy(message: Message): number | undefined {
+    const now = performance.now();
+    const age = Math.max(0, Date.now() - (Number(message.headers?.get('Cp-Sent-At')) || Date.now()));
+    if (age <= START_WINDOW_MS / 2) return now + START_WINDOW_MS - age;
+    for (const [key, end] of this.#late) if (end <= now) this.#late.delete(key);
+    const key = message.headers?.get('Idempotency-Key') ?? '';
+    // A call that follows this worker's own reply was sent after it, whatever the clocks say.
+    const end = this.#late.get(key);
+    if (end === undefined) this.#late.set(key, now + START_WINDOW_MS);
+    return end;
+  }
+
   #take(subject: string, message: Message): void {
     if (message.subject !== subject || !message.reply?.startsWith(CALLER_INBOX)) {
       this.#log(`rejected a message on ${subject}: not a call from the executor`);
       return;
     }
     const connection = this.#connection;
-    const startBy = performance.now() + START_WINDOW_MS;
+    const startBy = this.#startBy(message);
+    if (startBy === undefined) {
+      this.#log('returned a call, because it arrived too late or the clock on this machine is ahead');
+      message.respond(LATE);
+      return;
+    }
     const expiry = setTimeout(() => {
       this.#waiting.delete(begin);
       this.#return(message, connection);
-    }, START_WINDOW_MS);
+    }, startBy - performance.now());
     const begin = async () => {
       clearTimeout(expiry);
       // A handler that blocks the event loop also delays the timer.
@@ -462,6 +518,10 @@ export class Worker {
     if (!action) throw new Failure('UNKNOWN_ACTION', `this worker has no handler for \`${name}\``);
     check(action, inputs);
     const ticket = { executionId, stepId, token: message.headers?.get('Cp-Token') ?? '' };
+    const isCancelled = this.#cancelled.some((it) => it.idempotencyKey === key && body.attempt <= it.attempt);
+    if (isCancelled && !this.#running.has(key)) {
+      throw new Failure('CALLED_OFF', 'the call was cancelled before it started');
+    }
     // The caller stops waiting at the deadline, so a call must not start after it.
     const isInTime = Date.parse(body.deadline) > Date.now();
     const next = this.#memory.begin(
@@ -480,9 +540,12 @@ export class Worker {
       this.#log(`${label} not started: ${reason}`);
       return undefined;
     }
+    const cancellation = new AbortController();
+    this.#running.set(key, { attempt: body.attempt, cancellation });
     const call: Call = {
       ...{ inputs, key, skill, action: body.action, executionId, stepId, runId, attempt: body.attempt },
       mayHaveBeenDone: next.isInDoubt,
+      signal: cancellation.signal,
       traceparent: message.headers?.get('traceparent') || undefined,
       accept: (withinMs) => new Accepted(withinMs),
     };
@@ -507,6 +570,8 @@ export class Worker {
       const trace = error instanceof Error ? error.stack : error;
       this.#log(`${label} threw an error; throw \`Failure\` if the effect did not occur\n${trace}`);
       return undefined;
+    } finally {
+      this.#running.delete(key);
     }
     this.#log(`${label} attempt=${call.attempt}: done`);
     return answer;

@@ -1,5 +1,6 @@
 /** A test worker whose inputs select its behavior. It records each effect in a file. */
 
+import { once } from 'node:events';
 import { appendFileSync, readFileSync } from 'node:fs';
 import { Failure, Worker } from '@control-plane/client/worker';
 import { connect } from '@nats-io/transport-node';
@@ -28,11 +29,16 @@ function effect(about: string) {
 
 const sleep = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms));
 
-worker.action<{ about: string }>('support.desk/handle', async ({ inputs: { about }, key, accept }) => {
+worker.action<{ about: string }>('support.desk/handle', async ({ inputs: { about }, key, accept, signal }) => {
   if (about === 'refused') throw new Failure('NO_SUCH_TICKET', 'there is no such ticket');
   if (about === 'later') {
     void sleep(500).then(() => worker.report(key, effect('later')));
     return accept(60_000);
+  }
+  if (about === 'endless') {
+    effect('waiting');
+    await once(signal, 'abort');
+    throw new Failure('STOPPED', 'the handler stopped');
   }
   const done = effect(about);
   if (about === 'circular') Object.assign(done, { self: done });

@@ -8,10 +8,12 @@ REASONS = {
     "clock": "the server puts the current time in the result, so times are masked on both sides",
     "schema": "the control plane rejects arguments that violate the input schema in its own words, without calling "
     "the server; both sides must report an error",
+    "note": "the control plane adds a note to the error of a call that may have taken effect",
     "tasks": "the bridge waits for a server's tasks, so listed tools lack `execution.taskSupport`, "
     "and a plain call of a tool that requires a task succeeds only when governed",
 }
 REQUIRES_TASK = "simulate-research-query"
+UNKNOWN_NOTE = "Note from the control plane: OUTCOME UNKNOWN."
 
 NOT_COMPARED = (
     "`_meta` keys that start with `control-plane/`, the `<skill>__` prefix of names, and the sandbox's path",
@@ -35,6 +37,18 @@ def without_additions(value: dict[str, Any], *, envelope: bool = False) -> dict[
     }
     rest = {key: item for key, item in value.items() if key != "_meta" and not (envelope and key in ENVELOPE)}
     return rest | ({"_meta": meta} if meta else {})
+
+
+def remove_note(result: dict[str, Any]) -> bool:
+    """Removes the note about an unknown outcome from an error. Returns whether there was one."""
+    if "error" in result:
+        result["error"]["message"], note, _ = result["error"]["message"].partition(f"\n{UNKNOWN_NOTE}")
+        return bool(note)
+    blocks = result.get("content") if result.get("isError") else None
+    if not blocks or not blocks[-1].get("text", "").startswith(UNKNOWN_NOTE):
+        return False
+    blocks.pop()
+    return True
 
 
 def without_times(value: Any, key: str = "") -> Any:

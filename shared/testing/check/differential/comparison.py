@@ -17,7 +17,7 @@ from typing import Any
 
 import httpx2
 import sequences
-from allowances import CLOCKED, NOT_COMPARED, REQUIRES_TASK, without_additions, without_times
+from allowances import CLOCKED, NOT_COMPARED, REQUIRES_TASK, remove_note, without_additions, without_times
 from approver import Approver
 from clients import POLL_S, WITHIN_S, Outcome, dump, send, send_governed
 from differences import Report, differences, print_differences
@@ -123,7 +123,7 @@ class Comparison:
         one, other = self.observe(direct, self.sandboxes[0]), self.observe(governed, self.sandboxes[1])
         other["result"] = without_additions(other["result"], envelope=True)
         one["result"] = without_additions(one["result"], envelope=True)
-        allowances = set()
+        allowances = {"note"} if remove_note(other["result"]) else set()
         if request.invalid:
             allowances.add("schema")
             one |= {"result": "rejected" if direct.is_error() else direct.result, "received": []}

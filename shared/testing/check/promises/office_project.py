@@ -10,13 +10,16 @@ from console import BANK
 
 Json = dict[str, Any]
 
-PEOPLE = {"ann": 1, "bob": 2, "gus": 3, "tom": 4}
+PEOPLE = {"ann": 1, "bob": 2, "gus": 3, "tom": 4, "rita": 5, "flo": 6}
 # Like a group of an identity provider, this grant puts its holder in a team.
 GRANTS = {"tom": ["--grant=team.temps"]}
 AGENT = "assistant"
 CHANNEL_SECRET = "the-secret-of-the-chat"
 # A server's tool, an in-process one and a coding agent's. Each has the argument `paths`.
 TOOLS = ["office/save", "desk/save", "coding/edit"]
+# Messages and plain writes.
+SENDS = ["office/send", "desk/send"]
+TAGS = ["office/tag", "desk/tag"]
 
 
 def under(folder: str) -> Json:
@@ -28,6 +31,8 @@ RULES: list[Json] = [
     {"deny": TOOLS, "user": "contractors"},
     {"allow": TOOLS, "user": "ann", "when": under("./data/drafts")},
     {"ask": TOOLS},
+    {"ask": SENDS, "user": "bob"},
+    {"allow": [*SENDS, *TAGS, "office/process"]},
 ]
 
 
@@ -42,14 +47,16 @@ def api_document() -> str:
 
 def create(folder: Path) -> None:
     """Writes everything but the project file."""
-    for name in ("drafts", "payroll"):
+    for name in ("drafts", "payroll", "pipes"):
         (folder / "data" / name).mkdir(parents=True)
-    shutil.copy(Path(__file__).with_name("office_server.py"), folder)
+    for name in ("office_server.py", "office_tools.py"):
+        shutil.copy(Path(__file__).with_name(name), folder)
     paths = {"type": "array", "items": {"type": "string"}}
     schema = {"type": "object", "properties": {"paths": paths}}
     save = {"input": schema, "output": {}, "effect": "write", "risk": "high"}
+    actions = {"save": save, "send": save | {"effect": "external", "risk": "medium"}, "tag": save | {"risk": "low"}}
     skill = {"key": "desk", "version": "1.0.0", "entryPoint": "caller"}
-    manifest = BANK | {"skill": skill, "metadata": {"actions": {"save": save}}}
+    manifest = BANK | {"skill": skill, "metadata": {"actions": actions}}
     (folder / "desk.skill.json").write_text(json.dumps(manifest))
     (folder / "secret").write_text(CHANNEL_SECRET)
 
@@ -61,7 +68,10 @@ def write(folder: Path, chat_url: str, rules: list[Json], tools: Json | None = N
         "token": "${file:secret}",
         "apiUrl": chat_url,
         "users": {str(number): name for name, number in PEOPLE.items()},
-        "commands": [{"match": "save {path:text}", "call": TOOLS[0], "with": {"paths": ["{path}"]}, "reply": False}],
+        "commands": [
+            {"match": f"{it} {{path:text}}", "call": f"office/{it}", "with": {"paths": ["{path}"]}, "reply": False}
+            for it in ("save", "send", "tag")
+        ],
     }
     office = {
         "command": [sys.executable, "./office_server.py"],

@@ -1,18 +1,26 @@
-"""An MCP server, built with the official SDK, that records each path that it receives."""
+"""An MCP server for the office's tools, built with the official SDK."""
 
+import os
 from pathlib import Path
 
 from mcp.server.mcpserver import MCPServer
 from mcp.types import ToolAnnotations
+from office_tools import save, send, tag
 
 
-def save(paths: list[str]) -> str:
-    """Saves files."""
-    with Path("received").open("a") as record:
-        record.writelines(f"{it}\n" for it in paths)
-    return "saved"
+def hints(*, destructive: bool = False, open_world: bool = False) -> ToolAnnotations:
+    return ToolAnnotations(read_only_hint=False, destructive_hint=destructive, open_world_hint=open_world)
+
+
+def process() -> str:
+    """Writes the ID of the server's process to a file."""
+    Path("process").write_text(str(os.getpid()))
+    return "done"
 
 
 server = MCPServer("office")
-server.add_tool(save, annotations=ToolAnnotations(read_only_hint=False, destructive_hint=True, open_world_hint=False))
+server.add_tool(save, annotations=hints(destructive=True))
+server.add_tool(send, annotations=hints(open_world=True))
+server.add_tool(tag, annotations=hints())
+server.add_tool(process, annotations=hints())
 server.run()

@@ -6,7 +6,7 @@ from functools import partial
 from deployments import until
 from harness import Failed
 from office_project import RULES, TOOLS, Json, under
-from table import Call, Case, Table
+from table import ENDED, Case, Table
 
 
 def same_verdict(table: Table) -> None:
@@ -36,9 +36,11 @@ def stricter_at_once(table: Table) -> None:
     is_applied = table.site.edit(rules)
     for call in waiting:
         table.compare(call, "whether one person applied a new denial", is_applied, True)
-        approve(table, call)
+        # The new rule may already have ended the call.
+        with contextlib.suppress(Failed):
+            table.vote(call)
     for call in waiting if is_applied else []:
-        until(partial(table.step, call, ("completed", "failed", "rejected")), f"{call} to end")
+        until(partial(table.step, call, ENDED), f"{call} to end")
         table.compare(call, "whether a call that already waited ran", table.has_run(call), False)
 
     # This edit also loosens a rule, and adds a server that lacks its token.
@@ -51,12 +53,3 @@ def stricter_at_once(table: Table) -> None:
         Case("ann", "data/drafts", "autonomous", [("rule_allows", 4)]),
     ):
         table.compare(call, "whether the whole edit was applied", is_applied, False)
-
-
-def approve(table: Table, call: Call) -> None:
-    approval = call.step.get("approval", {})
-    vote = {name: approval.get(name) for name in ("blockId", "planHash", "inputsDigest")}
-    vote |= {"executionId": call.execution, "stepId": call.step.get("id")}
-    # The new rule may already have ended the call.
-    with contextlib.suppress(Failed):
-        table.site.api("execution.approve", vote, "approver")

@@ -1,6 +1,5 @@
 """Makes the same calls on every route, and compares what happened with what was expected."""
 
-import itertools
 import json
 import re
 from collections import defaultdict
@@ -10,10 +9,10 @@ from pathlib import Path
 
 from deployments import Deployment, until
 from office_project import Json
-from routes import Route
+from routes import Request, Route, numbers
 
-SETTLED = ("completed", "failed", "rejected", "cancelled", "blocked")
-numbers = itertools.count(1)
+ENDED = ("completed", "failed", "rejected", "cancelled")
+SETTLED = (*ENDED, "blocked")
 
 
 @dataclass(frozen=True)
@@ -21,17 +20,23 @@ class Case:
     person: str
     folder: str
     verdict: str
-    # The code and the rule's number of each cause.
-    causes: list[tuple[str, int]]
+    # The code and the rule's number of each cause, if they matter.
+    causes: list[tuple[str, int]] | None = None
+    tool: str = "save"
 
 
 @dataclass
 class Call:
     route: str
     case: Case
-    path: str
+    request: Request
+    reply: str | None = None
     execution: str = ""
     step: Json = field(default_factory=dict)
+
+    @property
+    def name(self) -> str:
+        return Path(self.request.path).name
 
 
 class Table:
@@ -39,53 +44,88 @@ class Table:
         self.site = site
         self.routes = routes
         self.failures: dict[str, list[str]] = defaultdict(list)
+        # Why the promise cannot apply to a route.
+        self.exemptions: dict[str, str] = {}
         self.seen: set[str] = set()
-        # By the name of the file that each one saves.
-        self.executions: dict[str, str] = {}
+        # The executions with each file name and owner, oldest first.
+        self.executions: dict[tuple[str, str], list[str]] = defaultdict(list)
 
-    def check(self, *cases: Case, server: str | None = None) -> list[Call]:
-        """With `server`, calls its tool instead, on the routes that let a caller select one."""
-        for adapter in self.routes.values():
-            adapter.server = server or "office"
-        calls = [
-            Call(route, case, f"{self.site.root}/{case.folder}/file-{next(numbers)}.txt")
+    def prepare(self, *cases: Case, server: str | None = None) -> list[Call]:
+        """With `server`, its tool is called instead, on the routes that let a caller select one."""
+        return [
+            Call(route, case, Request(case.person, self.new_path(case.folder), case.tool, server or "office"))
             for route, adapter in self.routes.items()
             if adapter.selects_tool or not server
             for case in cases
+            if case.tool == "save" or not adapter.lacks_tools
         ]
+
+    def new_path(self, folder: str) -> str:
+        return f"{self.site.root}/{folder}/file-{next(numbers)}.txt"
+
+    def send(self, calls: list[Call]) -> None:
+        """Returns once each call has ended or waits for approval."""
         for call in calls:
-            self.routes[call.route].send(call.case.person, call.path)
+            call.reply = self.routes[call.route].send(call.request)
         for call in calls:
-            call.execution = until(partial(self.find, call), f"{call} to be recorded")
-            self.routes[call.route].finish(call.case.person, call.path)
+            call.execution = until(partial(self.find, call), f"{call} to be recorded")[0]
+            self.routes[call.route].finish(call.request)
             call.step = until(partial(self.step, call, SETTLED), f"{call} to settle")
+
+    def check(self, *cases: Case, server: str | None = None) -> list[Call]:
+        calls = self.prepare(*cases, server=server)
+        self.send(calls)
+        for call in calls:
             self.compare(call, "ran", self.has_run(call), call.case.verdict == "autonomous")
             self.compare(call, "verdict", call.step.get("verdict"), call.case.verdict)
-            causes = [(it["code"], it.get("rule")) for it in call.step.get("causes", [])]
-            self.compare(call, "causes", causes, call.case.causes)
+            if call.case.causes is not None:
+                causes = [(it["code"], it.get("rule")) for it in call.step.get("causes", [])]
+                self.compare(call, "causes", causes, call.case.causes)
         return calls
+
+    def resume(self, call: Call) -> None:
+        """Repeats a call that had to wait, if its caller runs the tool."""
+        if self.routes[call.route].runs_tool:
+            self.routes[call.route].send(call.request)
+
+    def vote(self, call: Call, operation: str = "execution.approve", **fields: str) -> None:
+        approval = call.step.get("approval", {})
+        vote = {name: approval.get(name) for name in ("blockId", "planHash", "inputsDigest")}
+        vote |= {"executionId": call.execution, "stepId": call.step.get("id")}
+        self.site.api(operation, vote | fields, "approver")
 
     def compare(self, call: Call, what: str, actual: object, expected: object) -> None:
         if actual != expected:
-            name = f"{call.case.person} in {call.case.folder}"
+            name = f"{call.request.person} in {call.case.folder}"
             self.failures[call.route].append(f"{name}: {what} is {actual}, not {expected}: {call.step.get('reasons')}")
 
-    def has_run(self, call: Call) -> bool:
-        return Path(call.path).name in self.site.record.read_text()
+    def runs(self, call: Call) -> int:
+        return self.site.record.read_text().count(call.name)
 
-    def find(self, call: Call) -> str | None:
-        if Path(call.path).name not in self.executions:
-            listed = [it["executionId"] for it in self.site.api("execution.list", {"limit": 100})["items"]]
-            for execution in (it for it in reversed(listed) if it not in self.seen):
-                trace = self.site.api("trace.get", {"executionId": execution, "includePayloads": True})
-                self.seen.add(execution)
-                for name in re.findall(r"file-\d+\.txt", json.dumps(trace)):
-                    self.executions.setdefault(name, execution)
-        return self.executions.get(Path(call.path).name)
+    def has_run(self, call: Call) -> bool:
+        return self.runs(call) > 0
+
+    def find(self, call: Call) -> list[str]:
+        """Returns the executions of the call's person for its path."""
+        owner = call.request.person
+        listed = self.site.api("execution.list", {"limit": 100, "ownerId": owner})["items"]
+        for execution in (it["executionId"] for it in reversed(listed) if it["executionId"] not in self.seen):
+            trace = self.site.api("trace.get", {"executionId": execution, "includePayloads": True})
+            self.seen.add(execution)
+            own = re.search(r"file-\d+\.txt", json.dumps(trace))
+            if own:
+                self.executions[own.group(), owner].append(execution)
+        return self.executions[call.name, owner]
+
+    def record(self, call: Call) -> Json:
+        return dict(self.site.api("execution.get", {"executionId": call.execution})["execution"])
 
     def step(self, call: Call, statuses: tuple[str, ...]) -> Json | None:
         """Returns the call's step, once its execution has one of these statuses."""
-        record = self.site.api("execution.get", {"executionId": call.execution})["execution"]
-        if record["status"] not in statuses:
+        record = self.record(call)
+        # A batch whose item has been tried counts as running while it waits for another vote.
+        status = "blocked" if "approval" in record.get("waitingFor", []) else record["status"]
+        if status not in statuses:
             return None
-        return dict(record["steps"][0]) if record.get("steps") else {"reasons": record.get("failure")}
+        steps = record.get("steps") or [{"reasons": record.get("failure")}]
+        return dict(next((it for it in steps if it.get("status") == "blocked"), steps[0]))

@@ -24,6 +24,7 @@ pub fn submission(actor: Actor, text: &str) -> Submission {
         deadline_at: None,
         repeats: None,
         epoch: None,
+        request_id: None,
         confirmation: None,
         schedule: None,
     }

@@ -221,7 +221,7 @@ const COMMANDS: [&str; 14] = [
 ];
 
 /// Events that no service emits yet, or that the simulation never causes.
-const UNREACHABLE_EVENTS: [EventName; 12] = [
+const UNREACHABLE_EVENTS: [EventName; 13] = [
     EventName::QuestionAsked,
     EventName::QuestionAnswered,
     EventName::ConnectionChanged,
@@ -231,6 +231,7 @@ const UNREACHABLE_EVENTS: [EventName; 12] = [
     EventName::StepClaimed,
     EventName::WorkspaceCreated,
     EventName::NoticesSet,
+    EventName::BackupWaitSet,
     EventName::NoticeTestRequested,
     EventName::NoticesReported,
     EventName::IncidentResolved,

@@ -7,6 +7,7 @@
 //! * [`base_version`]: the version that exported files are based on
 //! * `help`: the list of commands; `prefixes`: shortened execution IDs
 //! * [`output`]: output that several commands share; `subject_search`: the data about a person
+//! * `stopped_calls`: what a hold, a revocation or a cancellation has achieved
 //! * `workers`: the options of the commands that serve skills
 
 pub mod arguments;
@@ -18,5 +19,6 @@ pub mod manifests;
 pub mod offline_files;
 pub mod output;
 mod prefixes;
+mod stopped_calls;
 mod subject_search;
 mod workers;

@@ -21,6 +21,7 @@ pub mod access;
 pub mod addresses;
 pub mod agents;
 pub mod backup;
+pub mod backup_wait;
 pub mod broker;
 pub mod certificates;
 pub mod channels;

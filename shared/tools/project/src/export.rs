@@ -377,6 +377,9 @@ fn mcp_tool(tools: &McpTools, converter: &mut Converter<'_>) -> Tool {
         sessions: is_shared.then_some(Sessions::Shared),
         sampling: tools.client.sampling,
         legacy: tools.client.legacy,
+        sessions_max: tools.client.sessions_max,
+        stateless: tools.client.stateless,
+        parallel_writes: tools.client.parallel_writes,
         ..tool
     }
 }

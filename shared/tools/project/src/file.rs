@@ -69,6 +69,10 @@ impl ProjectFile {
 /// environment variable, and `${file:PATH}` is the content of a file.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, rename_all = "camelCase", deny_unknown_fields)]
+#[expect(
+    clippy::struct_excessive_bools,
+    reason = "the settings are independent"
+)]
 pub struct Tool {
     /// The command that starts an MCP server. No shell interprets it.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -95,6 +99,15 @@ pub struct Tool {
     /// Which calls share a session or process of an MCP server. The default is `separate`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub sessions: Option<Sessions>,
+    /// The maximum number of separate sessions. The default is 64 processes, or 256 sessions with a remote server.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub sessions_max: Option<std::num::NonZeroUsize>,
+    /// States that an MCP server keeps nothing in a session, so that approvals stay valid when it restarts.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub stateless: bool,
+    /// Lets a local MCP server run several writes at once. Many servers lose changes if they do.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub parallel_writes: bool,
     /// Allows an MCP server to send prompts to the agent's model.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub sampling: bool,

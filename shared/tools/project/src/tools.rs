@@ -91,6 +91,9 @@ impl Entry<'_> {
             ("signIn", tool.sign_in.is_some() && !is_remote),
             ("personal", !(tool.personal.is_off() || is_remote || is_mcp)),
             ("sessions", tool.sessions.is_some() && !is_mcp),
+            ("sessionsMax", tool.sessions_max.is_some() && !is_mcp),
+            ("stateless", tool.stateless && !is_mcp),
+            ("parallelWrites", tool.parallel_writes && !is_mcp),
             ("sampling", tool.sampling && !is_mcp),
             ("legacy", tool.legacy && !is_mcp),
             ("tls", !tool.tls.is_default() && !is_remote),
@@ -301,6 +304,9 @@ impl Entry<'_> {
             sessions: self.tool.sessions.unwrap_or(default.sessions),
             sampling: self.tool.sampling,
             legacy: self.tool.legacy,
+            sessions_max: self.tool.sessions_max,
+            stateless: self.tool.stateless,
+            parallel_writes: self.tool.parallel_writes,
             ..default
         }
     }

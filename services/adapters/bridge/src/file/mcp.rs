@@ -29,7 +29,7 @@ pub struct McpTools {
 )]
 pub struct McpClient {
     pub sessions: Sessions,
-    /// The maximum number of separate sessions. Default: 16 processes, or 256 sessions with a remote server.
+    /// The maximum number of separate sessions. Default: 64 processes, or 256 sessions with a remote server.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub sessions_max: Option<NonZeroUsize>,
     /// How long a separate session stays open without a call. Default: 24 hours.
@@ -50,6 +50,12 @@ pub struct McpClient {
     /// Whether to use the protocol from before 2026-07-28, even if the server supports both.
     #[serde(skip_serializing_if = "is_false")]
     pub legacy: bool,
+    /// Whether a new session behaves like any other, so that an approval need not be bound to one.
+    #[serde(skip_serializing_if = "is_false")]
+    pub stateless: bool,
+    /// Whether `exclusive` calls may overlap too.
+    #[serde(skip_serializing_if = "is_false")]
+    pub parallel_writes: bool,
 }
 
 /// Which calls use the same session or process.

@@ -59,6 +59,7 @@ pub struct McpConnection {
     /// The variables that a child process was started with.
     environment: Arc<Environment>,
     is_lost: Arc<AtomicBool>,
+    has_session: Arc<AtomicBool>,
 }
 
 /// A tool as the server currently lists it.
@@ -82,12 +83,14 @@ impl McpConnection {
                 error.to_string(),
             ))
         })?;
+        let has_session = Arc::new(AtomicBool::new(matches!(endpoint.kind, Kind::Process(..))));
         let opened = timeout(endpoint.start_timeout, async {
             let is_lost = Arc::<AtomicBool>::default();
             let handshake = Handshake {
                 endpoint,
                 environment: &environment,
                 is_lost: &is_lost,
+                has_session: &has_session,
             };
             let service = Box::pin(handshake.negotiate()).await?;
             // A cached tool list would hide a changed tool.
@@ -105,6 +108,7 @@ impl McpConnection {
             tool_cache: Arc::new(Mutex::new(listed)),
             environment: Arc::new(environment),
             is_lost,
+            has_session,
         };
         if endpoint.client != McpClient::default() {
             connection.request_logs().await;
@@ -129,6 +133,11 @@ impl McpConnection {
         self.peer()
             .peer_info()
             .is_none_or(|it| it.protocol_version < ProtocolVersion::V_2026_07_28)
+    }
+
+    /// Returns whether the server can keep state that ends with this connection.
+    pub(super) fn has_session(&self) -> bool {
+        self.has_session.load(Ordering::Relaxed)
     }
 
     pub(super) fn subscriptions(&self) -> &Subscriptions {
@@ -213,6 +222,7 @@ struct Handshake<'a> {
     endpoint: &'a Endpoint,
     environment: &'a Environment,
     is_lost: &'a Arc<AtomicBool>,
+    has_session: &'a Arc<AtomicBool>,
 }
 
 impl Handshake<'_> {
@@ -262,6 +272,8 @@ impl Handshake<'_> {
                     StreamableHttpClientTransportConfig::with_uri(connection.url().as_str());
                 // A new session may have different tools, which must be checked before the call is resent.
                 config.reinit_on_expired_session = false;
+                // A call that waited inside the library could be sent after a hold.
+                config.max_concurrent_requests = usize::MAX;
                 config.max_json_response_size = MESSAGE_BYTES_MAX;
                 config.max_sse_event_size = MESSAGE_BYTES_MAX;
                 let transport = StreamableHttpClientTransport::with_client(
@@ -311,6 +323,7 @@ impl Handshake<'_> {
         HttpClient {
             connection: connection.clone(),
             is_lost: Arc::clone(self.is_lost),
+            has_session: Arc::clone(self.has_session),
             messages_url: None,
         }
     }

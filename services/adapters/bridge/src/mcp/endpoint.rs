@@ -33,6 +33,17 @@ const LINE_CHARS_MAX: usize = 500;
 /// The number of lines from standard error that explain why a child has exited.
 const LAST_LINES_MAX: usize = 20;
 
+/// The reference servers that keep nothing in a session, by the ends of their package and program names.
+const STATELESS_SERVERS: [&str; 7] = [
+    "server-fetch",
+    "server-filesystem",
+    "server-git",
+    "server-github",
+    "server-memory",
+    "server-sqlite",
+    "server-time",
+];
+
 pub type Environment = BTreeMap<String, String>;
 
 #[derive(Clone)]
@@ -91,6 +102,13 @@ impl Endpoint {
         settings
             .map(|(name, setting)| Ok((name.clone(), secrets.resolve(setting)?)))
             .collect()
+    }
+
+    pub fn is_stateless(&self) -> bool {
+        let Kind::Process(process, _) = &self.kind else {
+            return self.client.stateless;
+        };
+        self.client.stateless || process.command.iter().any(|it| names_stateless_server(it))
     }
 
     pub fn secrets(&self) -> &Secrets {
@@ -180,4 +198,38 @@ async fn log(program: String, stderr: impl AsyncRead + Unpin, secrets: Secrets) 
         }
     }
     last.into_iter().collect()
+}
+
+/// Recognizes a package with or without its version, a program, a Python module, and a script inside the package.
+fn names_stateless_server(word: &str) -> bool {
+    let word = word
+        .replace('_', "-")
+        .replace("@modelcontextprotocol/", "mcp-");
+    let mut names = word
+        .split(['/', '@', '='])
+        .filter_map(|it| it.strip_prefix("mcp-"));
+    names.any(|it| STATELESS_SERVERS.contains(&it))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::names_stateless_server;
+
+    #[test]
+    fn reference_servers_are_recognized_however_they_are_started() {
+        for (word, is_stateless) in [
+            ("@modelcontextprotocol/server-filesystem@2025.8.21", true),
+            (
+                "node_modules/@modelcontextprotocol/server-memory/dist/index.js",
+                true,
+            ),
+            ("/usr/bin/mcp-server-git", true),
+            ("mcp_server_time", true),
+            ("mcp-server-fetch==1.0", true),
+            ("mcp-server-gitlab", false),
+            ("@playwright/mcp", false),
+        ] {
+            assert_eq!(names_stateless_server(word), is_stateless, "{word}");
+        }
+    }
 }

@@ -6,18 +6,20 @@ use contracts::{
     question::{EXPIRY_MARGIN_MS, QUESTIONS_MAX, QuestionKind},
     requester::Requester,
 };
+use futures::FutureExt as _;
 use rmcp::{
     ServiceError,
     model::{
-        ClientRequest, GetExtensions as _, InputRequest, InputRequests, ListResourcesResult,
-        MetaObject, RequestMetaObject, ServerResult, TASKS_EXTENSION_ID,
+        CancelledNotificationParam, ClientRequest, GetExtensions as _, InputRequest, InputRequests,
+        ListResourcesResult, MetaObject, RequestId, RequestMetaObject, ServerResult,
+        TASKS_EXTENSION_ID,
     },
     service::PeerRequestOptions,
 };
 use serde_json::{Map, Value, json};
 use tokio::{
-    sync::mpsc,
-    time::{Instant, sleep, timeout_at},
+    sync::{mpsc, oneshot},
+    time::{Instant, sleep, timeout, timeout_at},
 };
 use worker::{Call, Progress};
 
@@ -25,9 +27,9 @@ use super::{
     client,
     connection::McpConnection,
     endpoint::Endpoint,
+    queue::Turn,
     request::request,
     routing::{CallMessage, Listener, question_kind},
-    turns::Turn,
 };
 use crate::file::{McpAction, McpClient, McpMethod};
 
@@ -40,10 +42,16 @@ const CONTINUATION_PAUSE: Duration = Duration::from_millis(250);
 /// The maximum number of pages in a list, which stops a server whose cursors never end.
 const PAGES_MAX: usize = 1000;
 
+/// How long a cancelled write may take to report that it has finished anyway. Most servers send nothing.
+const LATE_RESULT_WAIT: Duration = Duration::from_secs(1);
+
+/// The reason in a cancellation, and in the error of the request that it ends.
+pub const CANCELLED: &str = "the call was cancelled";
+
 pub type ServerResponse = Result<ServerResult, ServiceError>;
 
-pub struct Exchange<'a, 'turn> {
-    pub turn: &'a Turn<'turn>,
+pub struct Exchange<'a> {
+    pub turn: &'a Turn,
     pub connection: &'a McpConnection,
     pub endpoint: &'a Endpoint,
     pub call: &'a Call,
@@ -52,9 +60,10 @@ pub struct Exchange<'a, 'turn> {
     pub listener: Listener,
     /// Set while the server may be running a task for this call, whatever happens to later requests.
     pub has_task: AtomicBool,
+    pub is_read: bool,
 }
 
-impl Exchange<'_, '_> {
+impl Exchange<'_> {
     /// Sends an action's request, and relays the server's messages until the result arrives.
     pub async fn run(
         &self,
@@ -234,11 +243,15 @@ impl Exchange<'_, '_> {
         self.send_until(request, self.deadline).await
     }
 
-    /// Sends a request. If it times out, the server receives a cancellation.
+    /// Sends a request. If it times out or the call is cancelled, the server receives a cancellation.
     pub async fn send_until(&self, request: ClientRequest, deadline: Instant) -> ServerResponse {
         let timeout = deadline - Instant::now();
         if timeout.is_zero() {
             return Err(ServiceError::Timeout { timeout });
+        }
+        let is_stoppable = request.method() != "tasks/cancel";
+        if is_stoppable && worker::cancelled().now_or_never().is_some() {
+            return Err(cancelled());
         }
         let options = PeerRequestOptions::with_timeout(timeout).with_meta(self.meta());
         let handle = self
@@ -246,7 +259,43 @@ impl Exchange<'_, '_> {
             .peer()
             .send_request_with_option(request, options)
             .await?;
-        handle.await_response().await
+        let id = handle.id.clone();
+        let mut response = std::pin::pin!(handle.await_response());
+        tokio::select! {
+            biased;
+            response = &mut response => return response,
+            () = worker::cancelled(), if is_stoppable => {}
+        }
+        let late_result = self.listener.await_late_result();
+        // The response may have arrived just before the listener was ready for it.
+        match response.as_mut().now_or_never() {
+            Some(response) => response,
+            None => self.cancel(id, late_result).await,
+        }
+    }
+
+    /// Only a success shows what has happened. An error can be the server's reaction to the cancellation.
+    async fn cancel(
+        &self,
+        id: RequestId,
+        late_result: oneshot::Receiver<ServerResult>,
+    ) -> ServerResponse {
+        let cancelling = async {
+            let notification =
+                CancelledNotificationParam::new(Some(id), Some(CANCELLED.to_owned()));
+            self.connection
+                .peer()
+                .notify_cancelled(notification)
+                .await
+                .ok()?;
+            if self.is_read {
+                return None;
+            }
+            late_result.await.ok()
+        };
+        let result = timeout(LATE_RESULT_WAIT, cancelling).await.ok().flatten();
+        let is_success = |it: &ServerResult| json!(it).get("isError") != Some(&Value::Bool(true));
+        result.filter(is_success).ok_or_else(cancelled)
     }
 
     pub async fn within_deadline(
@@ -292,5 +341,11 @@ impl Exchange<'_, '_> {
             meta.set_tracestate(tracestate);
         }
         RequestMetaObject(meta)
+    }
+}
+
+fn cancelled() -> ServiceError {
+    ServiceError::Cancelled {
+        reason: Some(CANCELLED.to_owned()),
     }
 }

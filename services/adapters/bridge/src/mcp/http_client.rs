@@ -57,6 +57,8 @@ pub struct HttpClient {
     pub connection: Connection,
     /// Set once the server has lost the session.
     pub is_lost: Arc<AtomicBool>,
+    /// Set once a message has been sent in a session. Without one, the server keeps nothing for this client.
+    pub has_session: Arc<AtomicBool>,
     /// Where messages are posted if the server uses the HTTP+SSE transport.
     pub messages_url: Option<Url>,
 }
@@ -84,6 +86,9 @@ impl HttpClient {
         headers: &Headers,
     ) -> PostResult {
         let client = self.connection.client();
+        if session.is_some() || self.messages_url.is_some() {
+            self.has_session.store(true, Ordering::Relaxed);
+        }
         let mut limits = StreamableHttpResponseLimits::default();
         limits.max_json_response_size = MESSAGE_BYTES_MAX;
         limits.max_sse_event_size = MESSAGE_BYTES_MAX;

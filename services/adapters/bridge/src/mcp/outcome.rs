@@ -192,6 +192,14 @@ fn no_response_failure(error: &ServiceError, endpoint: &Endpoint) -> Failure {
             StepError::ToolTimeout,
             "the tool did not respond within the step's `timeoutMs`",
         ),
+        ServiceError::Cancelled { reason }
+            if reason.as_deref() == Some(super::exchange::CANCELLED) =>
+        {
+            Failure::of(
+                StepError::ToolCancelled,
+                "the tool was told to stop, and did not report a result",
+            )
+        }
         ServiceError::ResponseTooLarge { max_line_length } => {
             too_large(&format!("more than {max_line_length}"))
         }

@@ -18,7 +18,7 @@ use rmcp::{
     model::{
         ClientJsonRpcMessage, ClientRequest, GetExtensions as _, GetMeta as _, JsonRpcMessage,
         ProgressNotificationParam, ProgressToken, RequestId, ServerJsonRpcMessage,
-        ServerNotification, ServerRequest,
+        ServerNotification, ServerRequest, ServerResult,
     },
     service::InboundStreamOrigin,
     transport::Transport,
@@ -51,9 +51,32 @@ pub struct Listener {
     pub owns_session: bool,
     /// Set if a question that may have belonged to this call was rejected.
     pub missed_question: Arc<AtomicBool>,
+    /// Set once the call is cancelled, after which `rmcp` discards its result.
+    pub late_result: Arc<Mutex<Option<oneshot::Sender<ServerResult>>>>,
 }
 
 impl Listener {
+    /// Returns a receiver for a result that arrives although the call is cancelled.
+    pub fn await_late_result(&self) -> oneshot::Receiver<ServerResult> {
+        let (sender, receiver) = oneshot::channel();
+        *self
+            .late_result
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner) = Some(sender);
+        receiver
+    }
+
+    fn offer_late_result(&self, result: &ServerResult) {
+        let sender = self
+            .late_result
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .take();
+        if let Some(sender) = sender {
+            let _ = sender.send(result.clone());
+        }
+    }
+
     /// Delivers a notification, unless the call has ended or is too far behind.
     pub fn notify(&self, message: CallMessage) {
         let _ = self.messages.try_send(message);
@@ -229,7 +252,12 @@ impl<T: Transport<RoleClient>> Transport<RoleClient> for Routed<T> {
                 }
             }
             JsonRpcMessage::Notification(it) => self.route_notification(&it.notification),
-            JsonRpcMessage::Response(it) => self.requests.finish(&it.id),
+            JsonRpcMessage::Response(it) => {
+                if let Some(request) = self.requests.lock().get(&it.id) {
+                    request.listener.offer_late_result(&it.result);
+                }
+                self.requests.finish(&it.id);
+            }
             JsonRpcMessage::Error(it) => {
                 if let Some(id) = &it.id {
                     self.requests.finish(id);

@@ -9,25 +9,27 @@ use std::{
 };
 
 use contracts::{
-    canonical::Digest, ids::ConnectionId, requester::Requester, step_error::StepError,
+    canonical::Digest,
+    ids::{ConnectionId, ExecutionId, Fingerprint},
+    requester::{Requester, SessionRequest},
+    step_error::StepError,
 };
 use futures::future::join_all;
 use tokio::{
     sync::Semaphore,
     time::{Instant, sleep},
 };
-use worker::Failure;
+use worker::{Call, Failure};
 
 use super::{
     connection::McpConnection,
     endpoint::{Endpoint, Kind},
     open_error::OpenError,
-    turns::SessionTurns,
 };
 use crate::{accounts::Account, file::Sessions};
 
 /// A typical server process uses 50 to 100 MB, and a remote session one or two sockets.
-const PROCESSES_MAX_DEFAULT: usize = 16;
+const PROCESSES_MAX_DEFAULT: usize = 64;
 const REMOTE_SESSIONS_MAX_DEFAULT: usize = 256;
 
 /// A session keeps its state for as long as its next call can wait for approval by default.
@@ -64,12 +66,15 @@ struct Entry {
     session: Arc<Session>,
     calls: usize,
     last_used: Instant,
+    /// The executions that wait for approval in this session, and until when they can.
+    kept: BTreeMap<ExecutionId, Instant>,
 }
 
 pub struct Session {
     pub endpoint: Endpoint,
-    pub turns: SessionTurns,
     connection: tokio::sync::Mutex<Option<McpConnection>>,
+    /// Identifies the connection once it has run anything but a read, and so may differ from a new one.
+    state: Mutex<Option<Fingerprint>>,
 }
 
 /// A call's use of a session, which prevents its eviction.
@@ -105,10 +110,7 @@ impl SessionPool {
         requester: Option<&Requester>,
         account: &Account,
     ) -> Result<Lease<'_>, Failure> {
-        let owner = match requester {
-            Some(it) if self.is_separate => Owner::Requester(it.session, it.connection_id),
-            Some(_) | None => Owner::Everyone,
-        };
+        let owner = self.owner(requester);
         let mut replaced = None;
         let lease = {
             let mut sessions = self.lock();
@@ -134,6 +136,27 @@ impl SessionPool {
             replaced.session.close().await;
         }
         Ok(lease)
+    }
+
+    /// Keeps the requester's session for a call that waits, and returns its identity, unless a new one would be the same.
+    pub fn keep(&self, request: &SessionRequest) -> Option<Fingerprint> {
+        let mut sessions = self.lock();
+        let entry = sessions.get_mut(&self.owner(Some(&request.requester)))?;
+        let state = entry.session.state().clone()?;
+        let now = Instant::now();
+        let until = now.checked_add(Duration::from_millis(request.keep_ms));
+        entry
+            .kept
+            .extend(until.map(|it| (request.execution_id, it)));
+        entry.kept.retain(|_, until| now < *until);
+        Some(state)
+    }
+
+    fn owner(&self, requester: Option<&Requester>) -> Owner {
+        match requester {
+            Some(it) if self.is_separate => Owner::Requester(it.session, it.connection_id),
+            Some(_) | None => Owner::Everyone,
+        }
     }
 
     /// Closes separate sessions when they have been idle for too long. Never returns.
@@ -193,7 +216,7 @@ impl SessionPool {
             return Ok(owner);
         }
         let message = format!(
-            "all sessions with the MCP server are in use: wait, or raise `client.sessionsMax` ({}) in its bridge file",
+            "all sessions with the MCP server are in use: wait, or raise `sessionsMax` ({}) in the tool's entry or bridge file",
             self.limit()
         );
         Err(Failure::of(StepError::ToolOccupied, message))
@@ -226,18 +249,20 @@ impl Entry {
     fn new(endpoint: Endpoint) -> Self {
         let session = Session {
             endpoint,
-            turns: SessionTurns::new(),
             connection: tokio::sync::Mutex::default(),
+            state: Mutex::default(),
         };
         Self {
             session: Arc::new(session),
             calls: 0,
             last_used: Instant::now(),
+            kept: BTreeMap::new(),
         }
     }
 
     fn idle_for(&self) -> Option<Duration> {
-        (self.calls == 0).then(|| self.last_used.elapsed())
+        let is_kept = self.kept.values().any(|until| Instant::now() < *until);
+        (self.calls == 0 && !is_kept).then(|| self.last_used.elapsed())
     }
 }
 
@@ -262,6 +287,7 @@ impl Session {
         {
             return Ok(connection.clone());
         }
+        *self.state() = None;
         if let Some(lost) = current.take() {
             lost.close().await;
         }
@@ -275,6 +301,33 @@ impl Session {
                 tracing::warn!(server = %self.endpoint, %error, "cannot reach the MCP server");
             })?;
         Ok(current.insert(connection).clone())
+    }
+
+    /// Fails if the call was approved for another session. Otherwise records that the call may change this one.
+    pub fn admit(
+        &self,
+        call: &Call,
+        connection: &McpConnection,
+        is_read: bool,
+    ) -> Result<(), Failure> {
+        if self.endpoint.is_stateless() || !connection.has_session() {
+            return Ok(());
+        }
+        let mut state = self.state();
+        let approved = worker::requester().and_then(|it| it.approved_session);
+        if approved.is_some() && approved != *state {
+            let message = "the call was not sent, because the MCP server has lost the session for which it was approved";
+            return Err(Failure::of(StepError::SessionLost, message));
+        }
+        if !is_read {
+            let attempt = format!("{} {}", call.idempotency_key, call.attempt);
+            state.get_or_insert_with(|| Fingerprint::of(Digest::of(attempt.as_bytes())));
+        }
+        Ok(())
+    }
+
+    fn state(&self) -> MutexGuard<'_, Option<Fingerprint>> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     async fn close(&self) {

@@ -21,7 +21,7 @@ const UNSUBSCRIBE_TIMEOUT: Duration = Duration::from_secs(5);
 /// Reports the updates of one subscription, and then ends it.
 type Reporting = futures::future::BoxFuture<'static, ()>;
 
-impl Exchange<'_, '_> {
+impl Exchange<'_> {
     pub async fn subscribe(&self, uri: &str) -> ServerResponse {
         let capacity = Arc::clone(&self.connection.subscriptions().capacity);
         let permit = capacity.try_acquire_owned().map_err(|_| {

@@ -24,7 +24,7 @@ const POLL_MS_MIN: u64 = 100;
 /// The time for cancelling a task, which must fit between the call's deadline and that of its reply.
 const CANCEL_TIMEOUT: Duration = Duration::from_millis(150);
 
-impl Exchange<'_, '_> {
+impl Exchange<'_> {
     /// Calls a tool as a task of protocol 2025-11-25.
     pub async fn call_as_task(&self, tool: &str) -> ServerResponse {
         let ttl = crate::milliseconds(self.deadline - Instant::now());

@@ -1,5 +1,5 @@
 /** Applies one action to many executions, in as few requests as the server allows. */
-import type { Filter } from '../api/activity';
+import { executionsById, type Filter } from '../api/activity';
 import { ApiError, errorMessage, get, me, post, randomId } from '../api/client';
 import type { ExecutionSummary, Output, Status } from '../api/types';
 
@@ -12,6 +12,8 @@ const CONCURRENCY = 4;
 /** The maximum number of attempts per batch while the event log does not respond. */
 const MAX_ATTEMPTS = 5;
 const RETRY_MS = 1000;
+/** The time after a cancellation from which nothing more is sent to a tool. */
+const STOP_DELAY_MS = 2000;
 
 const APPLICABLE_STATUSES: Record<BulkAction, Status[]> = {
   cancel: ['received', 'awaiting_draft', 'drafted', 'compiled', 'verified', 'running', 'blocked', 'paused'],
@@ -48,7 +50,8 @@ export const ACTIONS: Record<BulkAction, { verb: string; doing: string; done: st
       verb: 'Cancel',
       doing: 'Cancelling',
       done: 'cancelled',
-      consequence: 'No new calls start. Running calls are allowed to finish.',
+      consequence:
+        'No new calls start. Running tools are told to stop, but payments and irreversible calls finish.',
     },
   };
 
@@ -85,6 +88,8 @@ export interface Progress {
   total: number;
   done: number;
   rejected: Rejection[];
+  /** The cancelled executions that did not simply stop, in their resulting state. */
+  unstopped: ExecutionSummary[];
   isFinished: boolean;
   /** The error that aborted the operation. */
   failure?: string;
@@ -117,7 +122,8 @@ export async function runBulkAction(
   report: (progress: Progress) => void,
   signal: AbortSignal,
 ) {
-  let progress: Progress = { total, done: 0, rejected: [], isFinished: false };
+  let progress: Progress = { total, done: 0, rejected: [], unstopped: [], isFinished: false };
+  const sent: string[] = [];
   const change = (more: Partial<Progress>) => {
     progress = { ...progress, ...more };
     report(progress);
@@ -128,6 +134,7 @@ export async function runBulkAction(
       if (signal.aborted) break;
       const rows = batch.filter((row) => appliesTo(action, row));
       if (rows.length === 0) continue;
+      sent.push(...rows.map((row) => row.executionId));
       await runBatch(action, rows, reason, signal, (done, rejected) =>
         change({
           done: progress.done + done,
@@ -136,10 +143,23 @@ export async function runBulkAction(
         }),
       );
     }
+    if (action === 'cancel' && !signal.aborted) {
+      const rejected = new Set(progress.rejected.map(({ row }) => row.executionId));
+      change({ unstopped: await findUnstopped(sent.filter((id) => !rejected.has(id))) });
+    }
   } catch (error) {
     change({ failure: errorMessage(error) });
   }
   change({ isFinished: true, total: progress.done + progress.rejected.length });
+}
+
+async function findUnstopped(ids: string[]): Promise<ExecutionSummary[]> {
+  const read = async (wanted: string[]) =>
+    (await executionsById(wanted)).filter((row) => row.summary?.outcome !== 'cancelled');
+  const open = await read(ids);
+  if (open.length === 0) return open;
+  await new Promise((resolve) => setTimeout(resolve, STOP_DELAY_MS));
+  return read(open.map((row) => row.executionId));
 }
 
 let hasBulkEndpoint = true;

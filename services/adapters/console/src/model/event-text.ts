@@ -140,12 +140,16 @@ export function describeEvent(entry: HistoryEvent): string {
       return 'Bytes of erased data deleted';
     case 'policy.retention.changed':
       return 'changed retention';
+    case 'policy.backup.set':
+      return data.acceptedUntil ? 'let calls run without their backup' : 'made calls wait for their backup';
     case 'policy.refused':
       return 'Policy rejected';
     case 'budget.updated':
       return budgetChange(data);
     case 'budget.slots.updated':
       return `Slots in use: ${Array.isArray(data.holders) ? data.holders.length : 0} for ${describeLimit(data.limit)}`;
+    case 'budget.repeats.updated':
+      return 'Repeating this call now requires approval';
     case 'principal.added':
       return byActor('added a principal', 'Principal added');
     case 'principal.changed':
@@ -205,5 +209,7 @@ function describeVerdict(data: JsonObject): string {
 
 function describeLimit(limit: Json | undefined): string {
   const { of, max } = (limit ?? {}) as JsonObject;
+  if (of === 'core.backup') return 'the backup';
+  if (of === 'core.server') return 'its turn at the server';
   return `${String(of)} (concurrency limit: ${String(max)})`;
 }

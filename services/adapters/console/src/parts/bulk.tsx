@@ -29,6 +29,8 @@ interface Props {
 
 /** The number of requests that the confirmation names. */
 const NAMED = 5;
+/** The number of requests that each part of the report names. */
+const LISTED = 50;
 
 const requests = (count: number) => countOf(count, 'request');
 
@@ -119,7 +121,7 @@ export function Bulk({ action, of, close }: Props) {
 }
 
 function Report({ action, progress, leave }: { action: BulkAction; progress: Progress; leave: () => void }) {
-  const { total, done, rejected, isFinished, failure } = progress;
+  const { total, done, rejected, unstopped, isFinished, failure } = progress;
   const labels = ACTIONS[action];
   const count = (value: number) => value.toLocaleString('en');
   const left = Math.max(0, total - done - rejected.length);
@@ -133,13 +135,22 @@ function Report({ action, progress, leave }: { action: BulkAction; progress: Pro
       <progress max={total || 1} value={done + rejected.length} aria-label="Progress" />
       <p role="status">
         {isFinished
-          ? rejected.length === 0 && !failure && 'Completed without errors.'
+          ? rejected.length + unstopped.length === 0 && !failure && 'Completed without errors.'
           : `${count(done)} ${labels.done}, ${count(left)} remaining`}
       </p>
       {failure && (
         <p class="note note-failed" role="alert">
           {failure}
         </p>
+      )}
+      {unstopped.length > 0 && (
+        <details class="rejections" open>
+          <summary>
+            <b>{count(unstopped.length)} did not stop in time.</b> Their calls may take effect, or already
+            have.
+          </summary>
+          <Requests rows={unstopped} hasOutcomes />
+        </details>
       )}
       {grouped(rejected).map(([why, rows]) => (
         <details key={why} class="rejections" open={rejected.length < 6}>
@@ -149,16 +160,7 @@ function Report({ action, progress, leave }: { action: BulkAction; progress: Pro
             </b>{' '}
             <Message text={sentenceCase(why)} />
           </summary>
-          <ul>
-            {rows.slice(0, 50).map(({ row }) => (
-              <li key={row.executionId}>
-                <a href={`/executions/${row.executionId}`}>
-                  <RequestTitle summary={summaryOf(row)} />
-                </a>
-              </li>
-            ))}
-            {rows.length > 50 && <li class="quiet">and {count(rows.length - 50)} more</li>}
-          </ul>
+          <Requests rows={rows.map(({ row }) => row)} />
         </details>
       ))}
       <div class="actions">
@@ -167,6 +169,22 @@ function Report({ action, progress, leave }: { action: BulkAction; progress: Pro
         </button>
       </div>
     </Dialog>
+  );
+}
+
+function Requests({ rows, hasOutcomes }: { rows: ExecutionSummary[]; hasOutcomes?: boolean }) {
+  return (
+    <ul>
+      {rows.slice(0, LISTED).map((row) => (
+        <li key={row.executionId}>
+          <a href={`/executions/${row.executionId}`}>
+            <RequestTitle summary={summaryOf(row)} />
+          </a>
+          {hasOutcomes && <span class="quiet"> {summaryOf(row).outcomeText}</span>}
+        </li>
+      ))}
+      {rows.length > LISTED && <li class="quiet">and {(rows.length - LISTED).toLocaleString('en')} more</li>}
+    </ul>
   );
 }
 

@@ -77,8 +77,8 @@ function StopDialog({ refresh, close }: { refresh: () => void; close: () => void
     <Dialog title="Emergency stop" close={close}>
       <form class="stop-form" onSubmit={submit}>
         <p>
-          Place a hold in <b>{workspace === 'global' ? 'all workspaces' : `workspace ${workspace}`}</b>.
-          Within one second, no new calls start. They wait until the hold is lifted.
+          Place a hold in <b>{workspace === 'global' ? 'all workspaces' : `workspace ${workspace}`}</b>. After
+          two seconds, nothing more is sent to a tool. Calls wait until the hold is lifted.
         </p>
         <Segments
           label="What to stop"
@@ -138,7 +138,7 @@ function StopDialog({ refresh, close }: { refresh: () => void; close: () => void
         <div class="notice">
           <b>A hold does not stop:</b>
           <ul>
-            <li>Running calls. Calls queued in a bridge can still be sent for 10 seconds.</li>
+            <li>Calls that were already sent. They finish, and can take effect.</li>
             <li>New requests and votes. They are accepted, and their calls wait.</li>
             <li>Deadlines and approval expiry. A request held for too long fails.</li>
             <li>Anything that an agent does outside the control plane.</li>

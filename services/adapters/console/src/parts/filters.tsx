@@ -81,7 +81,13 @@ export const VIEWS: View[] = [
   },
   { key: 'held', name: 'On hold', outcome: 'held', filter: { waitingFor: 'hold' }, isRare: true },
   { key: 'paused', name: 'Paused', outcome: 'held', filter: statuses('paused'), isRare: true },
-  { key: 'queued', name: 'Queued', outcome: 'running', filter: { waitingFor: 'capacity' }, isRare: true },
+  {
+    key: 'queued',
+    name: 'Queued',
+    outcome: 'running',
+    filter: { waitingFor: ['capacity', 'backup'] },
+    isRare: true,
+  },
 ];
 
 const COUNT_MS = 3000;

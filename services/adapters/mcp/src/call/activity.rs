@@ -2,7 +2,7 @@
 
 use contracts::{
     operations::{
-        execution::{GetOutput, StepStatus},
+        execution::{GetOutput, StepStatus, StepSummary},
         explanation::{Explained, Standing},
     },
     step_error::StepError,
@@ -38,6 +38,8 @@ pub(super) fn activity(output: &GetOutput) -> Activity {
         let mut own = steps
             .clone()
             .filter(|it| Some(&it.id) == reason.step_id.as_ref());
+        let own_is_queued =
+            reason.kind == Standing::Capacity && own.clone().any(is_in_server_queue);
         let is_about_to_run = reason.kind == Standing::Worker
             && own.any(|step| {
                 step.error_code
@@ -45,13 +47,18 @@ pub(super) fn activity(output: &GetOutput) -> Activity {
                     .and_then(StepError::parse)
                     .is_some_and(StepError::is_queueing)
             });
-        is_slow_wait(reason.kind) && !is_about_to_run
+        is_slow_wait(reason.kind) && !is_about_to_run && !own_is_queued
     };
     if result::reasons(output).any(is_delayed) {
         Activity::Delayed
-    } else if steps.any(|step| step.status == StepStatus::Started) {
+    } else if steps.any(|step| step.status == StepStatus::Started || is_in_server_queue(step)) {
         Activity::ToolRunning
     } else {
         Activity::Processing
     }
+}
+
+/// A direct call would wait for a busy server too.
+fn is_in_server_queue(step: &StepSummary) -> bool {
+    step.queued.as_ref().is_some_and(|it| it.limit.is_server())
 }

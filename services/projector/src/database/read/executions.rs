@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use contracts::{
     facts::Actor,
-    ids::{ExecutionId, PrincipalId, ScheduleId, SkillKey, TaskId, WorkspaceId},
+    ids::{ExecutionId, Fingerprint, PrincipalId, ScheduleId, SkillKey, TaskId, WorkspaceId},
     operations::execution::{ExecutionRecord, ExecutionSummary, Sort, WaitingFor},
     plan::{Mode, RiskTier, Status, Verdict},
     record::Head,
@@ -43,11 +43,15 @@ pub struct ExecutionFilter {
     pub actor: Option<PrincipalId>,
     /// Matches the requester, or the principal that acted on its behalf.
     pub actor_or_via: Option<PrincipalId>,
+    /// The same, but also matches the end user of the execution's task.
+    pub principal: Option<PrincipalId>,
     /// Limits the list to the executions that this principal owns. See [`Actor::owns`].
     pub owner: Option<Actor>,
     pub channel: Option<String>,
     pub schedule: Option<ScheduleId>,
     pub task: Option<TaskId>,
+    /// The start of a request ID.
+    pub request: Option<Fingerprint>,
     pub text: Option<String>,
     pub search: Option<Search>,
     pub segment: Option<Measure>,
@@ -80,10 +84,12 @@ impl ExecutionFilter {
             skill: None,
             actor: None,
             actor_or_via: None,
+            principal: None,
             owner: None,
             channel: None,
             schedule: None,
             task: None,
+            request: None,
             text: None,
             search: None,
             segment: None,
@@ -322,11 +328,23 @@ fn build_query(select: &str, filter: &ExecutionFilter, from_matches: bool) -> Qu
         query.push(" AND ").push_bind(name.as_str());
         query.push(" IN (actor, via)");
     }
+    if let Some(name) = &filter.principal {
+        query.push(" AND (").push_bind(name.as_str());
+        query.push(" IN (actor, via) OR EXISTS (SELECT 1 FROM tasks t WHERE t.workspace = executions.workspace");
+        query.push(" AND t.id = executions.task AND t.end_user = ");
+        query.push_bind(name.as_str()).push("))");
+    }
     if let Some(owner) = &filter.owner {
         push_owner(&mut query, owner, "task");
     }
     if let Some(task) = filter.task {
         query.push(" AND task = ").push_bind(task.to_string());
+    }
+    if let Some(request) = &filter.request {
+        query.push(" AND place IN (SELECT place FROM executions INDEXED BY executions_with_requests WHERE workspace = ");
+        query.push_bind(filter.workspace.as_str());
+        query.push(" AND requests IS NOT NULL AND instr(requests, ");
+        query.push_bind(format!(" {request}")).push(") > 0)");
     }
     if let Some(channel) = &filter.channel {
         query.push(" AND channel = ").push_bind(channel);

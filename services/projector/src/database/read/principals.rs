@@ -24,6 +24,23 @@ impl Reader {
             .collect()
     }
 
+    /// Returns the end users of the tasks that have unfinished executions, as far as they can be principals.
+    pub async fn active_end_users(
+        &self,
+        workspace: &WorkspaceId,
+    ) -> Result<Vec<PrincipalId>, ReadError> {
+        let filter = super::executions::ExecutionFilter::unfinished(workspace.clone());
+        let select = "SELECT DISTINCT (SELECT end_user FROM tasks t WHERE t.workspace = executions.workspace \
+                      AND t.id = executions.task) FROM executions";
+        let mut query = super::executions::filtered_query(select, &filter);
+        let names: Vec<Option<String>> = query.build_query_scalar().fetch_all(&self.pool).await?;
+        Ok(names
+            .iter()
+            .flatten()
+            .filter_map(|it| it.trim().parse().ok())
+            .collect())
+    }
+
     /// Returns the unfinished executions that may have an approval by `voter`, oldest first.
     pub async fn approved_by(
         &self,

@@ -222,6 +222,11 @@ fn call_headers() -> Vec<Header> {
             "The completion token. It authorizes its holder only to report the result of this step.",
         ),
         optional_header(
+            contracts::cancellation::SENT_AT_HEADER,
+            json!({ "type": "string", "pattern": "^[0-9]+$" }),
+            "The time at which the call was sent, in milliseconds since 1970. The call must start within a second.",
+        ),
+        optional_header(
             "Cp-Accepts",
             json!({ "type": "string" }),
             "The extensions that the executor supports, separated by commas: `native` for the optional \
@@ -240,8 +245,8 @@ fn call_headers() -> Vec<Header> {
         optional_header(
             "Cp-Requester",
             json!({ "type": "string" }),
-            "The requester as JSON: `principal`, `user`, `connectionId` and `session`. Calls may share state only if \
-             `session` is equal.",
+            "The requester as JSON: `principal`, `user`, `connectionId`, `session` and `approvedSession`. Calls may \
+             share state only if `session` is equal.",
         ),
         traceparent(),
         tracestate(),

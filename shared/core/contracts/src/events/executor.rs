@@ -10,9 +10,13 @@ use crate::{
     connection::{ConnectionNeed, UsedConnection},
     facts::ApprovalRule,
     hold::HeldSteps,
-    ids::{BlockId, ExecutionId, Incarnation, Pin, PlanId, PrincipalId, QuestionId, RunId, StepId},
+    ids::{
+        BlockId, ExecutionId, Fingerprint, Incarnation, Pin, PlanId, PrincipalId, QuestionId,
+        RunId, StepId,
+    },
     plan::{Finding, Mode},
     question::QuestionKind,
+    task::RepeatedCall,
     time::Timestamp,
 };
 
@@ -34,6 +38,9 @@ payload! {
         inputs: Value,
         inputs_digest: Digest,
         reason: ProposalReason,
+        /// An earlier call with the same effect, because of which the step needs approval.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        repeats: Option<RepeatedCall>,
         proposed_at: Timestamp,
         catalogue: u64,
         #[serde(rename = "factsdigest")]
@@ -57,6 +64,9 @@ payload! {
         /// The personal account that the votes cover.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         connection: Option<UsedConnection>,
+        /// The session with the tool's server that the votes cover, if it has run anything but reads.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        session: Option<Fingerprint>,
         expires_at: Timestamp,
         catalogue: u64,
         #[serde(rename = "factsdigest")]
@@ -134,6 +144,14 @@ payload! {
         updated_at: Timestamp,
     }
 
+    /// A payment, a message or an irreversible call was rejected or has an unknown outcome. The event belongs to the
+    /// call's effect, and is stored before the call's failure.
+    RepeatsUpdated {
+        /// The recent calls with this effect that a repetition must be checked against, newest first.
+        calls: Vec<GuardedCall>,
+        updated_at: Timestamp,
+    }
+
     /// A step attempt started. This is a write-ahead record: the request is dispatched only after the event is
     /// stored.
     StepStarted {
@@ -163,6 +181,9 @@ payload! {
         /// The personal account whose credential the call uses.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         connection: Option<UsedConnection>,
+        /// The session in which the call must run, because it was approved for that one.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        session: Option<Fingerprint>,
         catalogue: u64,
         #[serde(rename = "factsdigest")]
         facts_digest: Digest,
@@ -287,7 +308,7 @@ payload! {
         compensated_at: Timestamp,
     }
 
-    /// The execution is stopping. No new steps start, and steps in flight are allowed to finish.
+    /// The execution is stopping. No new steps start, and it ends once the steps in flight have ended.
     ExecutionStopping {
         execution_id: ExecutionId,
         #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -334,6 +355,15 @@ payload! {
     }
 }
 
+/// A call that was rejected or had an unknown outcome.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct GuardedCall {
+    pub execution_id: ExecutionId,
+    pub step_id: StepId,
+    pub since: Timestamp,
+}
+
 /// The result of a poll that did not complete its step.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Polled {
@@ -349,7 +379,7 @@ pub enum ProposalReason {
     /// The step's last verdict used a bundle that is not the active one, a newer version of its skill classifies
     /// its action differently, or the requester has lost a grant.
     PolicyChanged,
-    /// The step is about to start, and its verdict depends on the time or on a budget.
+    /// The step is about to start, and its verdict depends on the time or on a budget, or it repeats a call.
     AboutToStart,
 }
 

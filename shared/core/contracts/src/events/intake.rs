@@ -57,6 +57,9 @@ payload! {
         /// that the restore lost may have had the same ID.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         epoch: Option<Timestamp>,
+        /// The caller's own ID for the request.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        request_id: Option<crate::ids::Fingerprint>,
     }
 
     /// An external planner submitted a draft.
@@ -290,6 +293,9 @@ payload! {
     CallerReported {
         execution_id: ExecutionId,
         state: CallerState,
+        /// The caller's own ID for the request that the report is about.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        request_id: Option<crate::ids::Fingerprint>,
         by: Actor,
         reported_at: Timestamp,
     }

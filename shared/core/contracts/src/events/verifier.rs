@@ -7,7 +7,9 @@ use crate::{
     bundle::BundleFinding,
     canonical::Digest,
     facts::{Facts, StepFacts, StepVerdict},
-    ids::{ExecutionId, InstallationId, PlanId, RunId, SkillKey, SkillVersion, StepId},
+    ids::{
+        ExecutionId, Fingerprint, InstallationId, PlanId, RunId, SkillKey, SkillVersion, StepId,
+    },
     limit::{BudgetChange, Tally},
     manifest::{VerificationIssue, VerificationReport},
     plan::{RiskTier, Verdict},
@@ -24,6 +26,9 @@ payload! {
         risk_tier: RiskTier,
         steps: BTreeMap<StepId, StepVerdict>,
         facts: Facts,
+        /// Identifies the effect of each payment, message or irreversible call whose inputs are known.
+        #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+        effects: BTreeMap<StepId, Fingerprint>,
         /// The hash of the active bundle. Omitted if no policy is active, in which case the plan is denied.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         policy_version: Option<Digest>,
@@ -46,6 +51,12 @@ payload! {
         #[serde(flatten)]
         verdict: StepVerdict,
         facts: StepFacts,
+        /// Identifies the effect of a payment, a message or an irreversible call.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        effect_id: Option<Fingerprint>,
+        /// The same for each item of a batch that requires approval, so that rejecting it guards their effects.
+        #[serde(default, skip_serializing_if = "Vec::is_empty")]
+        item_effects: Vec<Fingerprint>,
         /// The budgets that the step now counts against, because this verdict allows it to start.
         #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
         counts: BTreeSet<String>,

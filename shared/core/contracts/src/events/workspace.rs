@@ -21,6 +21,17 @@ payload! {
         created_at: Timestamp,
     }
 
+    /// From now on, a call that is unsafe to repeat starts only once it is backed up, except until `acceptedUntil`.
+    BackupWaitSet {
+        /// The time until which an operator has accepted the risk of repeating a call after a restore.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        accepted_until: Option<Timestamp>,
+        by: Actor,
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        reason: Option<String>,
+        set_at: Timestamp,
+    }
+
     /// The retention period or a legal hold changed.
     RetentionChanged {
         change: crate::retention::RetentionChange,

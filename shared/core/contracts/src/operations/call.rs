@@ -135,7 +135,8 @@ message! {
         error_code: String,
         /// A human-readable error message for a failed call.
         error: String,
-        /// For a failed call: `false` if it certainly had no effect, so that it can be repeated. Defaults to `true`.
+        /// For a failed call: `false` if it certainly had no effect, so that it can be repeated. By default, the action's
+        /// effect decides: only a payment, a message or an irreversible call may have been done.
         may_have_been_done: bool,
     }
 

@@ -112,8 +112,8 @@ message! {
         position: Positions,
     }
 
-    /// `controlPlane.execution.cancel`: Cancels an execution. No new steps start, and steps in flight are allowed
-    /// to finish.
+    /// `controlPlane.execution.cancel`: Cancels an execution. No new steps start. Running tools are told to stop,
+    /// but payments and irreversible calls finish.
     input CancelInput {
         execution_id: ExecutionId,
         /// The acting principal. Specifying anyone other than the caller requires the `act-as` grant.
@@ -268,12 +268,18 @@ message! {
     input CallerReportInput {
         execution_id: ExecutionId,
         state: CallerState,
+    }, optional {
+        /// The caller's own ID for the request that waits for the result. Once that request is reported as disconnected, it
+        /// cannot collect the result, because nobody reads its response.
+        request_id: crate::ids::Fingerprint,
     }
 
     output CallerReportOutput {
         execution_id: ExecutionId,
         status: Status,
     }, optional {
+        /// True if `requestId` identifies the request that created the execution.
+        is_first_request: bool,
         position: Positions,
     }
 
@@ -336,7 +342,7 @@ message! {
     }
 
     /// `controlPlane.execution.shutdown`: Identical to `controlPlane.execution.abort`. Every way of ending a run
-    /// early behaves the same: no new steps start, and steps in flight are allowed to finish.
+    /// early behaves like `controlPlane.execution.cancel`.
     input ShutdownInput {
         run_id: RunId,
         /// The acting principal. Specifying anyone other than the caller requires the `act-as` grant.
@@ -412,7 +418,8 @@ message! {
         skill_key: SkillKey,
         /// Filters by requester.
         actor_id: PrincipalId,
-        /// Filters by requester, and also matches what this principal requested on behalf of others.
+        /// Filters by requester, and also matches what this principal requested on behalf of others, and the tasks that act for
+        /// them.
         owner_id: PrincipalId,
         /// Filters by the intent's channel.
         channel_key: String,
@@ -420,6 +427,9 @@ message! {
         schedule_id: ScheduleId,
         /// Filters by task, which may be implicit.
         task_id: TaskId,
+        /// Filters by the start of a `requestId` from `intent.submit` or `execution.caller.report`. Matches only unfinished
+        /// executions.
+        request_id: crate::ids::Fingerprint,
         waiting_for: Several<WaitingFor>,
         /// Filters by execution mode. Use `observe` for executions that were evaluated but not run.
         mode: Several<Mode>,

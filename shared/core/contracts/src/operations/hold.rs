@@ -59,6 +59,8 @@ message! {
     output ListOutput {
         holds: Vec<Hold>,
     }, optional {
+        /// Absent if a failing backup holds the calls that are unsafe to repeat.
+        backup_risk: super::backup::BackupRisk,
         position: Positions,
     }
 }

@@ -73,6 +73,9 @@ message! {
         /// 24 hours after it finishes unless its result was collected with `execution.caller.report`. If a `draft`
         /// is specified, `text` is not compared. Ignored if the request has an idempotency key.
         join: Join,
+        /// The caller's own ID for this request, by which `execution.list` finds a new execution. It is not compared with
+        /// that of an identical request.
+        request_id: crate::ids::Fingerprint,
         /// How long to wait for the execution to finish, so that the response contains its `result`. The wait ends
         /// early if the execution needs an approver, a worker or other outside input. The server does not wait if
         /// it is busy, or if the caller cannot read the execution.

@@ -183,6 +183,7 @@ impl Stage {
             | EventName::NoticeTestRequested
             | EventName::WorkspaceCreated
             | EventName::RetentionChanged
+            | EventName::BackupWaitSet
             | EventName::ErasureRequested
             | EventName::ErasureCancelled
             | EventName::ErasureCompleted
@@ -198,6 +199,7 @@ impl Stage {
             | EventName::TaskResultRecorded
             | EventName::BudgetUpdated
             | EventName::SlotsUpdated
+            | EventName::RepeatsUpdated
             | EventName::NoticesReported => Self::Catalogue,
             EventName::IncidentRaised | EventName::IncidentResolved => Self::Incident,
         }

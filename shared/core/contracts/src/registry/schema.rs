@@ -98,10 +98,12 @@ fn required_by_reference(event: EventName) -> Option<&'static [&'static str]> {
         | EventName::StepOffered
         | EventName::StepClaimed
         | EventName::SlotsUpdated
+        | EventName::RepeatsUpdated
         | EventName::NoticesSet
         | EventName::NoticeTestRequested
         | EventName::WorkspaceCreated
         | EventName::RetentionChanged
+        | EventName::BackupWaitSet
         | EventName::ErasureRequested
         | EventName::ErasureCancelled
         | EventName::ErasureCompleted

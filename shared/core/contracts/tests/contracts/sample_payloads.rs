@@ -15,6 +15,8 @@ use super::sample_documents::{
     run_id, step_facts, step_verdict,
 };
 
+const FINGERPRINT: &str = "0123456789abcdef0123456789abcdef";
+
 /// Adds the fields common to all decisions that are based on the catalog.
 fn on_facts(payload: Value) -> Value {
     let catalogue = json!({ "catalogue": 17, "factsdigest": digest(&facts()) });
@@ -92,6 +94,9 @@ fn fields(event: EventName) -> Value {
         | EventName::ErasureCancelled
         | EventName::ErasureCompleted
         | EventName::RetentionChanged => erasure(event),
+        EventName::BackupWaitSet => {
+            json!({ "acceptedUntil": AT, "by": ada(), "reason": "Storage outage", "setAt": AT })
+        }
         EventName::WorkspaceCreated => json!({
             "adminId": "ada", "adminTokenHash": "5e".repeat(32), "by": ada(), "createdAt": AT,
         }),
@@ -135,6 +140,10 @@ fn fields(event: EventName) -> Value {
         | EventName::TaskCallRecorded
         | EventName::TaskValuesAttempted
         | EventName::TaskResultRecorded => super::sample_tasks::fields(event),
+        EventName::RepeatsUpdated => json!({
+            "calls": [{ "executionId": EXECUTION, "stepId": "refund", "since": AT }],
+            "updatedAt": AT,
+        }),
         EventName::SlotsUpdated => json!({
             "limit": { "of": "support.desk", "max": 2 },
             "holders": [{ "executionId": EXECUTION, "call": { "stepId": "refund", "version": 7 }, "since": AT }],
@@ -229,6 +238,7 @@ fn requests(event: EventName) -> Value {
             "intentId": INTENT,
             "receivedAt": AT,
             "epoch": AT,
+            "requestId": FINGERPRINT,
             "actorId": "ada@example.org",
             "channelKey": "chat",
             "actor": ada(),
@@ -359,6 +369,7 @@ fn interventions(event: EventName) -> Value {
         })),
         EventName::CallerReported => of_execution(json!({
             "state": "collected",
+            "requestId": FINGERPRINT,
             "by": ada(),
             "reportedAt": AT,
         })),
@@ -480,6 +491,7 @@ fn plans(event: EventName) -> Value {
             "riskTier": "high",
             "steps": { "refund": step_verdict() },
             "facts": facts(),
+            "effects": { "refund": FINGERPRINT },
             "policyVersion": digest(&bundle()),
             "engineVersion": "cedar-4.14.1",
             "verifiedAt": AT,
@@ -492,6 +504,8 @@ fn plans(event: EventName) -> Value {
                 "facts": step_facts(),
                 "counts": ["refundsPerDay"],
                 "excludesStanding": true,
+                "effectId": FINGERPRINT,
+                "itemEffects": [FINGERPRINT],
                 "excludesBatch": true,
                 "countsAsAutomatic": true,
                 "loweredBy": ["rule-1"],
@@ -533,6 +547,7 @@ fn runs(event: EventName) -> Value {
             "inputs": inputs(),
             "inputsDigest": digest(&inputs()),
             "reason": "inputs_known",
+            "repeats": { "executionId": EXECUTION, "outcome": "unknown" },
             "proposedAt": AT,
         }))),
         EventName::StepBlocked => on_facts(of_step(json!({
@@ -541,6 +556,7 @@ fn runs(event: EventName) -> Value {
             "connection": used_connection(),
             "reason": "moves money",
             "blockId": BLOCK,
+            "session": FINGERPRINT,
             "planHash": digest(&plan()),
             "inputsDigest": digest(&inputs()),
             "approval": approval(),
@@ -552,6 +568,7 @@ fn runs(event: EventName) -> Value {
             "takeover": true,
             "mayHaveRun": true,
             "batchApproval": BLOCK,
+            "session": FINGERPRINT,
             "connection": used_connection(),
             "owner": INCARNATION,
             "idempotencyKey": digest(&json!([EXECUTION, "refund", "run", 0, 0])),

@@ -8,7 +8,7 @@ use contracts::{
     connection::{ConnectionNeed, UsedConnection},
     events::executor::{ConnectionRequested, StepStarted},
     facts::ActorType,
-    ids::{PrincipalId, SkillKey, WorkspaceId},
+    ids::{PrincipalId, SkillKey, StepId, WorkspaceId},
     plan::PlanStep,
     requester::Requester,
     step_error::StepError,
@@ -107,9 +107,17 @@ impl ExecutionState {
 
     /// Returns what the worker of a started call learns about its requester.
     pub fn requester_of(&self, started: &StepStarted) -> Requester {
+        Requester {
+            approved_session: started.session.clone(),
+            ..self.requester_with(&started.step_id, started.connection.as_ref())
+        }
+    }
+
+    /// Returns the requester of a step that would run with this personal account.
+    pub fn requester_with(&self, step: &StepId, connection: Option<&UsedConnection>) -> Requester {
         let actor = self.requester();
-        let state = self.step(&started.step_id);
-        let connection_id = started.connection.as_ref().map(|it| it.connection_id);
+        let state = self.step(step);
+        let connection_id = connection.map(|it| it.connection_id);
         let user = state.and_then(|it| self.named_user(it));
         let identity = (
             &actor.id,
@@ -127,7 +135,18 @@ impl ExecutionState {
             user: user.filter(|it| connection_id.is_some() || self.hosts(it).next().is_none()),
             connection_id,
             session,
+            approved_session: None,
         }
+    }
+
+    /// Returns the user whose own account a step runs with, if its skill has personal accounts.
+    pub fn account_owner(&self, id: &StepId, catalogue: &Catalogue) -> Option<PrincipalId> {
+        let step = self.effective(id)?;
+        let skill = catalogue.skill(&self.workspace, &step.planned.uses)?;
+        self.named_user(
+            step.state
+                .filter(|_state| skill.metadata.personal_accounts)?,
+        )
     }
 
     /// Returns the user for whom the request claims to act.

@@ -454,18 +454,22 @@ pub(super) fn failed(
     // Once the wait for a tool has expired, the failure counts like any other.
     let awaits_tool = failure.unsent && failure.unavailable.is_some() && poll_at.is_some();
     let awaits_worker = failure.unsent && failure.unavailable.is_none();
-    // The next decision asks the user to connect again.
-    let awaits_user = state.connection.is_some()
-        && failure.code == StepError::ConnectionExpired.as_str()
-        && failure.outcome == EffectOutcome::NotDone;
+    // The next decision asks the user to connect again, or the approvers to vote again.
+    let awaits_user = failure.outcome == EffectOutcome::NotDone
+        && ((state.connection.is_some() && failure.code == StepError::ConnectionExpired.as_str())
+            || (state.session.is_some() && failure.code == StepError::SessionLost.as_str()));
+    let outcome = if is_plain_failure(known, run, (step, state), failure) {
+        EffectOutcome::NotDone
+    } else {
+        failure.outcome
+    };
     let unsent = (awaits_tool || awaits_worker || awaits_user) && known.rules.wait_for_workers();
     // Once the execution has reached its event limit, each compensation step gets only one attempt.
     let is_full = step.undoes.is_some() && known.head.version >= known.events_max();
     let retryable = failure.retryable || super::polling::retries(known, step, &failure.code);
     let next_attempt_at = if !known.may_progress(state) || !(retryable || awaits_tool) || is_full {
         None
-    } else if failure.outcome == EffectOutcome::Unknown
-        && run.repeat_needs_confirmation(step, known.rules)
+    } else if outcome == EffectOutcome::Unknown && run.repeat_needs_confirmation(step, known.rules)
     {
         // Another attempt requires operator confirmation.
         None
@@ -500,7 +504,7 @@ pub(super) fn failed(
             Some(_) | None => failure.message.clone(),
         },
         retryable,
-        outcome: failure.outcome,
+        outcome,
         next_attempt_at,
         unsent,
         unavailable: failure.unavailable,
@@ -509,6 +513,25 @@ pub(super) fn failed(
         rules: RULES_VERSION,
     }
     .into()
+}
+
+/// Returns whether an error that a tool has reported means that nothing happened, so that no operator is needed.
+fn is_plain_failure(
+    known: &ExecutionState,
+    run: &Run,
+    (step, state): (&PlanStep, &Step),
+    failure: &Failure,
+) -> bool {
+    let is_reported = StepError::parse(&failure.code).is_some_and(StepError::is_reported_by_tool);
+    // A caller's report already states the outcome.
+    if !is_reported || step.runs_in_caller || !known.rules.trust_tool_errors() {
+        return false;
+    }
+    let question = state.attempt().and_then(|it| it.question.as_deref());
+    question.is_some_and(super::questions::Question::is_declined)
+        || run
+            .step_facts(&step.id)
+            .is_some_and(|it| !it.is_consequential())
 }
 
 /// How long a step waits for a worker to connect: 15 minutes, or the step's timeout if that is longer. This is

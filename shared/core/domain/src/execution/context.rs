@@ -6,7 +6,8 @@ use contracts::{
     canonical::Digest,
     events::executor::FailureCode,
     facts::facts_digest,
-    ids::{EventId, Incarnation, StepId},
+    ids::{EventId, Fingerprint, Incarnation, StepId},
+    task::RepeatedCall,
     time::Timestamp,
 };
 use serde::Serialize;
@@ -32,6 +33,12 @@ pub struct Context<'a> {
     /// Returns whether a step may be given a slot of the concurrency limit with this name. The caller must claim the
     /// slot before it stores the step's start event.
     pub has_capacity: &'a dyn Fn(&StepId, &str) -> bool,
+    /// Returns the [guarded call](crate::repeats) that a step would repeat. The caller must look for one before it stores
+    /// the step's start or offer.
+    pub earlier_call: &'a dyn Fn(&StepId) -> Option<RepeatedCall>,
+    /// Returns the session that an approval of a step would cover. The caller must request it from the step's bridge before
+    /// it stores the approval request.
+    pub session: &'a dyn Fn(&StepId) -> Option<Fingerprint>,
     pub catalogue: &'a Catalogue,
     /// Returns the hash of the completion token for an attempt of a step.
     pub token_hash: &'a dyn Fn(&StepId, u32) -> Digest,

@@ -50,6 +50,9 @@ use super::state::{Caller, Corruption, Execution, ExecutionState, Stage, Stop};
 /// Maximum number of comments kept in the state.
 const COMMENTS_MAX: usize = 50;
 
+/// Maximum number of the caller's requests kept in the state. Few wait for one execution at the same time.
+const REQUESTS_MAX: usize = 16;
+
 impl Execution {
     /// Folds a whole history.
     pub fn fold<'a>(events: impl IntoIterator<Item = &'a RecordedEvent>) -> Self {
@@ -97,6 +100,7 @@ fn apply_first(recorded: &RecordedEvent) -> Execution {
         comment_count: 0,
         drafted_by: None,
         caller: Caller::Waiting,
+        requests: std::collections::VecDeque::new(),
         was_held: false,
         is_cancelled_by_other: false,
         is_cancelled_by_restore: false,
@@ -237,6 +241,7 @@ fn apply(known: &mut ExecutionState, recorded: &RecordedEvent) -> FoldResult {
         | Event::NoticeTestRequested(_)
         | Event::WorkspaceCreated(_)
         | Event::RetentionChanged(_)
+        | Event::BackupWaitSet(_)
         | Event::ErasureRequested(_)
         | Event::ErasureCancelled(_)
         | Event::ErasureCompleted(_)
@@ -253,6 +258,7 @@ fn apply(known: &mut ExecutionState, recorded: &RecordedEvent) -> FoldResult {
         | Event::TaskResultRecorded(_)
         | Event::BudgetUpdated(_)
         | Event::SlotsUpdated(_)
+        | Event::RepeatsUpdated(_)
         | Event::IncidentRaised(_)
         | Event::IncidentResolved(_) => {
             Err("the event belongs to a different kind of aggregate".to_owned())
@@ -350,6 +356,13 @@ fn caller_reported(known: &mut ExecutionState, event: &CallerReported) -> FoldRe
         (CallerState::Waiting | CallerState::Disconnected, true)
         | (CallerState::Collected, false) => return illegal_in_status(known),
     };
+    if let Some(id) = &event.request_id {
+        known.requests.retain(|it| it.0 != *id);
+        if known.requests.len() == REQUESTS_MAX {
+            known.requests.pop_front();
+        }
+        known.requests.push_back((id.clone(), event.state));
+    }
     Ok(())
 }
 

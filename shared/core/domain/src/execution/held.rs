@@ -45,7 +45,20 @@ impl ExecutionState {
             id: self.end_user()?,
             ..self.requester().clone()
         };
-        catalogue.placed_hold(&self.workspace, &end_user, skill)
+        catalogue
+            .placed_hold(&self.workspace, &end_user, skill)
+            .or_else(|| self.end_user_revocation(catalogue))
+    }
+
+    fn end_user_revocation<'c>(&self, catalogue: &'c Catalogue) -> Option<&'c Arc<Hold>> {
+        let evaluated = self
+            .evaluated_plan()
+            .filter(|_plan| self.rules.hold_revoked_end_users())?;
+        catalogue.principals().end_user_hold(
+            &self.workspace,
+            &self.end_user()?,
+            evaluated.verdict.catalogue,
+        )
     }
 }
 

@@ -62,6 +62,13 @@ pub struct Question {
 }
 
 impl Question {
+    /// Returns whether the user has declined or dismissed the question.
+    pub fn is_declined(&self) -> bool {
+        let response = self.answered.as_ref().and_then(|it| it.response.as_ref());
+        let action = response.and_then(|it| it.get("action")?.as_str());
+        matches!(action, Some("decline" | "cancel"))
+    }
+
     /// Returns whether the question waits for the requester until it expires.
     pub fn is_open(&self, known: &ExecutionState) -> bool {
         self.answered.is_none()

@@ -14,12 +14,14 @@ use contracts::{
     event::EventName,
     events::{
         executor::{CompletionOutcome, FailureCode},
-        intake::{ExecutionCommented, ExecutionSignalled, IntentReceived, PlanDrafted},
+        intake::{
+            CallerState, ExecutionCommented, ExecutionSignalled, IntentReceived, PlanDrafted,
+        },
         planner::{PlanCompiled, RejectionCause},
         verifier::PlanVerified,
     },
-    facts::{Actor, StepVerdict},
-    ids::{ExecutionId, RunId, SignalName, StepId, TaskId, WorkspaceId},
+    facts::{Actor, StepFacts, StepVerdict},
+    ids::{ExecutionId, Fingerprint, RunId, SignalName, StepId, TaskId, WorkspaceId},
     manifest::Effect,
     plan::{Finding, Mode, PlanStep, Start, Status},
     record::Head,
@@ -73,6 +75,8 @@ pub struct ExecutionState {
     /// The external planner that submitted the last draft.
     pub drafted_by: Option<Actor>,
     pub caller: Caller,
+    /// The latest requests that `execution.caller.report` has named, oldest first, each with its last state.
+    pub requests: VecDeque<(Fingerprint, CallerState)>,
     /// Whether a step has ever been blocked by a hold.
     pub was_held: bool,
     /// Whether someone other than the requester cancelled the execution.
@@ -352,6 +356,14 @@ impl Run {
         step_evaluation
             .map(|evaluation| &evaluation.event.verdict)
             .or_else(|| self.evaluated.verdict.step(id))
+    }
+
+    /// Returns the facts of [`Self::verdict`].
+    pub fn step_facts(&self, id: &StepId) -> Option<&StepFacts> {
+        match self.steps.get(id).and_then(|step| step.evaluation.as_ref()) {
+            Some(evaluation) => Some(&evaluation.event.facts),
+            None => self.evaluated.verdict.facts.step(id),
+        }
     }
 
     /// Returns the version of the policy that gave the step's current verdict.

@@ -19,11 +19,12 @@ use contracts::{
     },
     facts::ApprovalRule,
     hold::Hold,
-    ids::{EventId, ExecutionId, Incarnation, RunId, StepId},
+    ids::{EventId, ExecutionId, Fingerprint, Incarnation, RunId, StepId},
     manifest::Effect,
     operations::approval::EarlierEffect,
     plan::PlanStep,
     step_error::StepError,
+    task::RepeatedCall,
     time::Timestamp,
     wording::{quote_value, sanitize_text},
 };
@@ -75,6 +76,8 @@ pub struct Step {
     pub retained_approval: Option<ApprovalRule>,
     /// Whether a person repeated the step after an unknown outcome. The list of a batch does not show that.
     pub is_repeat: bool,
+    /// The call of another execution whose effect the step would repeat. The step then needs approval.
+    pub repeats: Option<RepeatedCall>,
     /// Whether the step must be re-evaluated, because an amount in the plan or its task may have changed since its
     /// verdict.
     pub needs_verdict: bool,
@@ -133,6 +136,8 @@ pub struct Step {
     pub connection_request: Option<Arc<ConnectionRequested>>,
     /// The personal account of the last attempt.
     pub connection: Option<UsedConnection>,
+    /// The session that the last attempt was approved for.
+    pub session: Option<Fingerprint>,
     /// Set from when the step is offered to its caller until it starts, or has to wait for something else.
     pub offer: Option<Offer>,
     /// The `call_digest` of the claim that the last attempt started under.
@@ -361,6 +366,7 @@ impl Step {
             influences: Vec::new(),
             retained_approval: None,
             is_repeat: false,
+            repeats: None,
             needs_verdict: false,
             earlier_effects: Vec::new(),
             earlier_outputs: None,
@@ -389,6 +395,7 @@ impl Step {
             queued: None,
             connection_request: None,
             connection: None,
+            session: None,
             offer: None,
             call_digest: None,
             was_reported: false,
@@ -581,6 +588,12 @@ impl Step {
         } else {
             self.last_report()
         }
+    }
+
+    /// Returns whether approvers have approved this very step, and so have seen the warnings about similar calls.
+    pub fn is_reviewed(&self) -> bool {
+        let block = self.block.as_ref();
+        block.is_some_and(|it| it.has_quorum() && !it.is_confirmed())
     }
 
     /// Returns the approval request that is awaiting votes, if any.

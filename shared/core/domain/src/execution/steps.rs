@@ -8,8 +8,9 @@
 //! * [`lapsing`]: whether a vote no longer counts
 //! * [`offering`]: whether the step waits for its caller
 //! * [`outdated`]: whether a started call may still be sent
-//! * [`queueing`]: whether the step waits for a concurrency limit
+//! * [`queueing`]: whether the step waits for a concurrency limit or its backup
 //! * [`restored`]: whether the step may have run before a restore
+//! * [`sessions`]: whether the session that the step was approved for is lost
 //! * [`skipping`]: whether the step is skipped
 //! * [`warnings`]: the warnings shown to its approvers
 
@@ -22,6 +23,7 @@ mod outdated;
 mod permission;
 mod queueing;
 mod restored;
+mod sessions;
 mod skipping;
 mod waiting;
 mod warnings;
@@ -48,6 +50,14 @@ use contracts::{
 };
 use serde_json::Value;
 
+pub use self::{
+    in_flight::calls_to_cancel,
+    lapsing::{lapsed_vote, unused_votes},
+    outdated::is_outdated,
+    permission::Authorizer,
+    queueing::needs_backup,
+    waiting::{awaits_signal, is_wait_only, needs_no_call, wait_ends_at},
+};
 use self::{
     in_flight::drive_in_flight,
     permission::Permission,
@@ -59,12 +69,6 @@ pub(super) use self::{
     permission::{asks_people, item_approval_rule, leave},
     skipping::missed,
     waiting::is_ownerless,
-};
-pub use self::{
-    lapsing::{lapsed_vote, unused_votes},
-    outdated::is_outdated,
-    permission::Authorizer,
-    waiting::{awaits_signal, is_wait_only, needs_no_call, wait_ends_at},
 };
 use super::{
     attempt_outcome::{self, Failure, Outcome},
@@ -293,9 +297,19 @@ fn start_if_permitted(
     {
         return wait;
     }
-    let event = match connecting::bind_account(permission, (known, run), (step, state), context) {
+    let permission = connecting::bind_account(permission, (known, run), (step, state), context);
+    let permission = sessions::bind_session(permission, run, (step, state));
+    let is_unreviewed = matches!(permission, Permission::Granted) && !state.is_reviewed();
+    let repeats = is_unreviewed
+        .then(|| (context.earlier_call)(&step.id))
+        .flatten();
+    let permission = repeats.map_or(permission, |_| {
         Permission::NeedsVerdict(ProposalReason::AboutToStart)
-            if queueing::has_outdated_verdict(state, context.now)
+    });
+    let event = match permission {
+        Permission::NeedsVerdict(ProposalReason::AboutToStart)
+            if repeats.is_none()
+                && queueing::has_outdated_verdict(state, context.now)
                 && let Some(wait) = queueing::wait_for_turn(known, run, step, state, context) =>
         {
             return wait;
@@ -307,6 +321,7 @@ fn start_if_permitted(
             inputs,
             inputs_digest,
             reason,
+            repeats,
             proposed_at: context.now,
             catalogue: context.catalogue.sequence(),
             facts_digest: read.digest(),
@@ -392,6 +407,7 @@ fn request_approval(
         expires_at: context.now.plus_ms(rule.expires_after_ms),
         approval: rule,
         item: None,
+        session: (context.session)(&step.id),
         connection: connecting::connection(known, step, state, context),
         catalogue: context.catalogue.sequence(),
         facts_digest: read.digest(),
@@ -522,6 +538,7 @@ fn started(
         takeover: false,
         may_have_run: restored::may_have_run(known, run, (step, state), context.catalogue),
         connection: connecting::connection(known, step, state, context),
+        session: sessions::approved_session(run, step).cloned(),
         batch_approval: permission::used_batch_approval(run, step, state, inputs_digest),
         owner: context.owner,
         idempotency_key: known.effective_for(step).idempotency_key(),

@@ -95,6 +95,8 @@ struct Revocation {
     sequence: u64,
     /// The hold on the revoked principal's work, until an operator lifts it.
     hold: Option<Arc<Hold>>,
+    /// The catalog sequence at which the ID was added again.
+    reassigned_at: Option<u64>,
 }
 
 impl Entry {
@@ -156,9 +158,16 @@ impl Directory {
         }
         if let Event::PrincipalRevoked(event) = &recorded.event {
             let hold = Some(Arc::new(revocation_hold(event, entry.history.revocations)));
-            entry.revocations.push(Revocation { sequence, hold });
+            entry.revocations.push(Revocation {
+                sequence,
+                hold,
+                reassigned_at: None,
+            });
         } else if let Event::PrincipalAdded(_) = &recorded.event {
             entry.name_since = entry.revocations.last().map(|_| sequence);
+            if let Some(last) = entry.revocations.last_mut() {
+                last.reassigned_at.get_or_insert(sequence);
+            }
         } else if let Event::PrincipalChanged(_) = &recorded.event {
             entry.changed_at = Some(sequence);
         }
@@ -242,6 +251,21 @@ impl Directory {
     ) -> Option<&Arc<Hold>> {
         let mut names = requester.names().filter_map(|id| self.get(workspace, id));
         names.find_map(|entry| entry.revocation_of(requester)?.hold.as_ref())
+    }
+
+    /// Returns the hold on the tasks that act for a revoked person. `since` is the catalog sequence at which the call was
+    /// evaluated, when the ID may already have belonged to someone else.
+    pub fn end_user_hold(
+        &self,
+        workspace: &WorkspaceId,
+        id: &PrincipalId,
+        since: u64,
+    ) -> Option<&Arc<Hold>> {
+        let mut revocations = self.get(workspace, id)?.revocations.iter();
+        revocations
+            .find(|it| it.reassigned_at.is_none_or(|at| since < at))?
+            .hold
+            .as_ref()
     }
 
     /// Returns whether the actor, or the principal that acted on its behalf, has lost a grant.

@@ -260,6 +260,32 @@ fn explain_execution_wait(record: &ExecutionRecord) -> Option<Explained> {
 
 fn explain_queue(step: &StepSummary) -> Option<Explained> {
     let queued = step.queued.as_ref()?;
+    if queued.limit.is_backup() {
+        let description = "is unsafe to repeat, and has been waiting for the backup";
+        let explained = explain_step(
+            Standing::Capacity,
+            step,
+            description,
+            Some(queued.since),
+            None,
+        );
+        let next = "The step starts once the backup works again. An operator can find the cause with `controlplane \
+                    backup --status`, or send it now with `controlplane backup --accept-risk`.";
+        return Some(with_next_action(explained, next, []));
+    }
+    if queued.limit.is_server() {
+        let description = "has been waiting for its turn at the MCP server";
+        let explained = explain_step(
+            Standing::Capacity,
+            step,
+            description,
+            Some(queued.since),
+            None,
+        );
+        let next = "Wait for earlier calls to finish. A server runs 64 calls of one requester at a time, and a local \
+                    server runs one write at a time. To let writes overlap, set `parallelWrites` in the tool's entry.";
+        return Some(with_next_action(explained, next, []));
+    }
     let of = sanitize_text(&queued.limit.of);
     let max = queued.limit.max;
     let description = format!("has been queued for `{of}` (concurrency limit: {max})");

@@ -52,8 +52,14 @@ fn run_waiting_for(known: &ExecutionState, run: &Run) -> BTreeSet<WaitingFor> {
     for (planned, step) in steps.filter(|(planned, step)| {
         known.may_progress(step) || known.awaits_item_report(planned, step)
     }) {
-        if step.awaited_slot().is_some() && !is_paused {
-            waits.insert(WaitingFor::Capacity);
+        if let Some(queued) = step.awaited_slot()
+            && !is_paused
+        {
+            waits.insert(if queued.limit.is_backup() {
+                WaitingFor::Backup
+            } else {
+                WaitingFor::Capacity
+            });
         }
         if step.awaited_connection().is_some() && !is_paused {
             waits.insert(WaitingFor::Connection);

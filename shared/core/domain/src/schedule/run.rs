@@ -201,6 +201,7 @@ pub fn submission(
         deadline_at: created.deadline_after_ms.map(|ms| now.plus_ms(ms)),
         repeats: None,
         epoch: None,
+        request_id: None,
         confirmation: None,
         schedule: Some(Occurrence {
             id: created.schedule_id.clone(),

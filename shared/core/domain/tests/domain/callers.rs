@@ -13,8 +13,13 @@ use super::kit::{
 
 /// Reports as the requester, and returns the number of events.
 fn report(world: &mut World, state: CallerState) -> usize {
-    let events =
-        intake::report_caller(world.execution(), state, &actor("sam"), world.time()).unwrap();
+    let events = intake::report_caller(
+        world.execution(),
+        (state, None),
+        &actor("sam"),
+        world.time(),
+    )
+    .unwrap();
     let count = events.len();
     world.store_all(events);
     count
@@ -118,7 +123,8 @@ fn a_disconnected_caller_is_shown_until_it_returns_and_changes_no_decision() {
 #[test]
 fn only_the_requester_can_report_the_caller_state() {
     let world = completed();
-    let rejection = intake::report_caller(world.execution(), Collected, &actor("ann"), at(0));
+    let rejection =
+        intake::report_caller(world.execution(), (Collected, None), &actor("ann"), at(0));
     assert_eq!(rejection.unwrap_err().code(), "FORBIDDEN");
 }
 

@@ -103,6 +103,7 @@ pub fn submission(draft: Option<Value>) -> Submission {
         deadline_at: None,
         repeats: None,
         epoch: None,
+        request_id: None,
         confirmation: None,
         schedule: None,
     }
@@ -469,7 +470,12 @@ impl World {
                 in_flight: &|_, _| !self.attempts_lost,
                 overdue: &|_, _| self.overdue,
                 catalogue: &self.registry.catalogue,
-                has_capacity: &|_, _| !self.limits_are_full,
+                has_capacity: &|_, limit| {
+                    !self.limits_are_full
+                        || contracts::concurrency::ConcurrencyLimit::BUILT_IN.contains(&limit)
+                },
+                earlier_call: &|_| None,
+                session: &|_| None,
                 token_hash: &|step, attempt| token_hash(step.as_str(), attempt),
             },
         )

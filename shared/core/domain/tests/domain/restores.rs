@@ -1,6 +1,7 @@
 //! Steps that may have run between a backup and its restore, and the positions of earlier epochs.
 
 use contracts::{
+    concurrency::SlotCall,
     events::{executor::StepStarted, intake::Resolution},
     hold::HoldScope,
     restore::Restore,
@@ -15,12 +16,13 @@ use domain::{
     },
     hold,
     restore::UnknownEpoch,
+    slots::{self, Release},
 };
 use serde_json::{Value, json};
 
 use super::kit::{
-    HOUR, Registry, World, actor, at, attempt_result, draft, given_bank, registry::bank,
-    resolution_request, step, submission, submitted, wait, workspace,
+    HOUR, Registry, World, actor, at, attempt_result, draft, given_bank, given_running,
+    registry::bank, resolution_request, step, submission, submitted, timed_out, wait, workspace,
 };
 
 fn restore(registry: &mut Registry, time: i64, cut: &str) {
@@ -166,4 +168,20 @@ fn a_position_moves_back_to_each_cut_after_its_epoch() {
     assert_eq!(translate(&token(15, 1, 9)), Ok(token(15, 2, 8)));
     assert_eq!(translate(&token(30, 2, 9)), Ok(token(30, 2, 9)));
     assert_eq!(translate(&token(1, 3, 1)), Err(UnknownEpoch));
+}
+
+#[test]
+fn a_call_that_ran_during_the_backup_frees_its_slot_at_once() {
+    let restored = given_running(&[step("a")])
+        .reviewed_at(HOUR)
+        .when(timed_out("a", 1));
+    let call = SlotCall {
+        step_id: "a".parse().unwrap(),
+        version: 1,
+    };
+    let release = slots::release_of(&call, restored.execution(), &restored.registry.catalogue);
+    assert!(
+        matches!(release, Some(Release::At(time)) if time < at(HOUR)),
+        "{release:?}"
+    );
 }

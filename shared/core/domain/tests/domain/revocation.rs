@@ -169,4 +169,10 @@ fn a_reused_name_is_a_different_principal() {
     // An executor whose catalog lags behind intake's must not hold the new principal's work.
     assert!(!before_reuse.principals().is_revoked(&workspace, &new));
     assert!(!principals.is_revoked(&"other".parse().unwrap(), &old));
+    let holds_task = |since| {
+        principals
+            .end_user_hold(&workspace, &old.id, since)
+            .is_some()
+    };
+    assert!(holds_task(before_reuse.sequence()) && !holds_task(registry.catalogue.sequence()));
 }

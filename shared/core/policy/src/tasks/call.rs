@@ -107,7 +107,7 @@ impl Scope<'_> {
             is_repeatable: effect::is_repeatable(Purpose {
                 effect: Some(step.effect),
                 is_compensation: planned.undoes.is_some(),
-                allows_repeat: self.caller_repeats(planned),
+                allows_repeat: caller_repeats(self.execution, planned),
             }),
             identical: Vec::new(),
             forecast: UsesForecast::default(),
@@ -157,12 +157,12 @@ impl Scope<'_> {
         });
         calls.collect()
     }
+}
 
-    /// Returns whether an in-process call was authorized with `repeat`.
-    pub(super) fn caller_repeats(&self, planned: &PlanStep) -> bool {
-        let metadata = self.execution.intent.metadata.as_ref();
-        planned.runs_in_caller && metadata.is_some_and(|it| it.contains_key(REPEAT_FIELD))
-    }
+/// Returns whether an in-process call was authorized with `repeat`.
+pub(crate) fn caller_repeats(known: &ExecutionState, planned: &PlanStep) -> bool {
+    let metadata = known.intent.metadata.as_ref();
+    planned.runs_in_caller && metadata.is_some_and(|it| it.contains_key(REPEAT_FIELD))
 }
 
 pub(super) fn has_trusted_result(step: &StepFacts, action: &Action<'_>) -> bool {

@@ -36,7 +36,10 @@ impl Scope<'_> {
         let has_addressee = |it: &SensitiveValue| matches!(it.kind.base(), "recipient" | "account");
         // A message or a payment goes to its addressee, and a coding agent works on its own machine.
         let is_sent = step.effect != Effect::Write && targets.values.iter().any(has_addressee);
-        if step.effect != Effect::Read && !is_sent && !self.caller_repeats(planned) {
+        if step.effect != Effect::Read
+            && !is_sent
+            && !super::call::caller_repeats(self.execution, planned)
+        {
             targets.written = self.written(targets.store.as_deref(), inputs);
         }
         Some(Box::new(targets))

@@ -160,6 +160,34 @@ impl PolicyEvaluator {
         })
     }
 
+    /// Predicts the verdict that a compiled plan would get now. It assumes unused budgets and a new task.
+    pub fn predict_verdict(
+        &self,
+        compiled: &Execution,
+        catalogue: &Catalogue,
+        now: Timestamp,
+    ) -> Option<Verdict> {
+        let task = Task::default();
+        let decide = |budgets: &Budgets| {
+            self.decide_execution(
+                compiled,
+                catalogue,
+                now,
+                (budgets, &task, &Inspected::new()),
+            )
+        };
+        let decision = decide(&Budgets::new()).or_else(|MissingBudgets(counters)| {
+            let unused = counters
+                .iter()
+                .map(|it| (it.digest, domain::budget::Budget::default()));
+            decide(&unused.collect())
+        });
+        let Event::PlanVerified(event) = decision.ok()?.events.into_iter().next()? else {
+            return None;
+        };
+        Some(event.verdict)
+    }
+
     /// Replays a recorded verdict, using the time and budget totals that it was based on. For a verdict from an
     /// earlier engine version, it also reuses the recorded text signals and amounts. [`crate::can_reproduce`]
     /// reports which versions are supported. Also returns what the verdict states about its task.
@@ -193,7 +221,7 @@ impl PolicyEvaluator {
             catalogue,
             now,
         };
-        match verification::pending_task(state) {
+        let mut events = match verification::pending_task(state) {
             VerifierTask::Plan(compiled) => context.evaluate_plan(compiled, record.plan(), ledgers),
             VerifierTask::Steps(proposed) => context.evaluate_steps(&proposed, record, ledgers),
             VerifierTask::Reject(evaluated) => vec![verification::plan_rejected(
@@ -203,7 +231,11 @@ impl PolicyEvaluator {
                 now,
             )],
             VerifierTask::Idle => Vec::new(),
+        };
+        for event in &mut events {
+            super::effects::identify(event, known, catalogue);
         }
+        events
     }
 }
 

@@ -146,6 +146,7 @@ pub fn intent(text: &str) -> IntentReceived {
         deadline_at: None,
         repeats: None,
         epoch: None,
+        request_id: None,
         confirmation: None,
         schedule: None,
         rules: RULES_VERSION,

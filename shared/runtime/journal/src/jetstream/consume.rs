@@ -165,6 +165,7 @@ impl JetStreamJournal {
             tier: Arc::clone(&self.tier),
             overlay: Arc::clone(&self.overlay),
             read_cache: Arc::clone(&self.read_cache),
+            feeds: Arc::clone(&self.feeds),
         }
     }
 

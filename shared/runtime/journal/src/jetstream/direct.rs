@@ -243,7 +243,7 @@ impl JetStreamJournal {
         self.decode_inline(stream, found).await
     }
 
-    async fn decode_inline(
+    pub(super) async fn decode_inline(
         &self,
         stream: StreamId,
         found: Vec<StoredMessage>,

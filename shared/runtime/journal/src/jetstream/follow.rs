@@ -54,10 +54,11 @@ impl JetStreamJournal {
         after: &Positions,
         scope: Scope,
     ) -> Result<Box<dyn Tail>, TailError> {
+        let is_short = matches!(scope, Scope::Outcome(_));
         let (streams, aggregate, filters) = match scope {
             Scope::Everything => (self.streams(), None, Vec::new()),
             Scope::Stream(stream) => (vec![stream], None, Vec::new()),
-            Scope::Aggregate(aggregate) => {
+            Scope::Aggregate(aggregate) | Scope::Outcome(aggregate) => {
                 let filters = vec![aggregate.filter()];
                 let stream = self.count.stream_of(&aggregate);
                 (vec![stream], Some(aggregate), filters)
@@ -70,14 +71,20 @@ impl JetStreamJournal {
             }
         };
         let started = streams.into_iter().map(async |stream| {
-            let started = self.begin_at(stream, after.get(stream), &filters).await?;
-            Ok::<_, TailError>((stream, started))
+            let shared = aggregate.as_ref().filter(|_id| is_short);
+            let shared = shared.and_then(|it| self.join_feed(stream, it, after.get(stream)));
+            let started = match shared {
+                // Purged events are detected later, if the follower needs its own consumer.
+                Some(_) => (0, None),
+                None => self.begin_at(stream, after.get(stream), &filters).await?,
+            };
+            Ok::<_, TailError>((stream, started, shared))
         });
         let started = try_join_all(started).await?;
         let (queue, runs) = mpsc::channel(QUEUE);
         let room = Arc::new(Semaphore::new(QUEUE_KIB_MAX as usize));
         let mut tasks = JoinSet::new();
-        for (stream, (live_from, first)) in started {
+        for (stream, (live_from, first), shared) in started {
             let follower = Follower {
                 journal: self.clone_for_task(),
                 stream,
@@ -85,14 +92,14 @@ impl JetStreamJournal {
                 filters: filters.clone(),
                 cursor: after.get(stream),
                 live_from,
-                is_just_checked: true,
+                is_just_checked: shared.is_none(),
                 initial_consumer: first,
                 missing: None,
                 version: None,
                 queue: queue.clone(),
                 capacity: Arc::clone(&room),
             };
-            tasks.spawn(follower.run());
+            tasks.spawn(follower.run(shared));
         }
         Ok(Box::new(LogTail {
             batches: runs,
@@ -166,7 +173,12 @@ struct QueuedBatch {
 }
 
 impl Follower {
-    async fn run(mut self) {
+    async fn run(mut self, shared: Option<mpsc::Receiver<StoredMessage>>) {
+        if let Some(messages) = shared
+            && let Err(error) = self.follow_feed(messages).await
+        {
+            tracing::debug!(stream = self.stream.name(), %error, "leaving the shared feed");
+        }
         let mut backoff = Backoff::default();
         while !self.queue.is_closed() {
             let cursor = self.cursor;
@@ -179,6 +191,20 @@ impl Follower {
             }
             backoff.wait().await;
         }
+    }
+
+    async fn follow_feed(
+        &mut self,
+        mut messages: mpsc::Receiver<StoredMessage>,
+    ) -> Result<(), CallError> {
+        while let Some(message) = messages.recv().await {
+            let version = version_of(&message.raw.subject);
+            let entries = self.journal.decode_inline(self.stream, vec![message]).await;
+            self.forward_entries(entries.map_err(|error| client_error(&error))?)
+                .await?;
+            self.version = version;
+        }
+        Ok(())
     }
 
     /// Reads purged events from the archive and creates a consumer for the events after them.

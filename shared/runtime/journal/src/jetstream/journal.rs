@@ -17,6 +17,7 @@ use super::{
     missing_consumers::MissingConsumers,
     options::ConnectOptions,
     settings::{self, LogProperties},
+    shared_feed::SharedFeeds,
     tier::Tier,
     time::BrokerTime,
 };
@@ -48,6 +49,7 @@ pub struct JetStreamJournal {
     pub(super) tier: Arc<Tier>,
     pub(super) overlay: Arc<Overlay>,
     pub(super) read_cache: Arc<ReadCache>,
+    pub(super) feeds: Arc<SharedFeeds>,
 }
 
 impl JetStreamJournal {
@@ -90,6 +92,7 @@ impl JetStreamJournal {
             tier: Arc::default(),
             overlay: Arc::default(),
             read_cache: Arc::default(),
+            feeds: Arc::default(),
         })
     }
 }

@@ -41,7 +41,9 @@ impl MemoryJournal {
         let streams = match &scope {
             Scope::Everything | Scope::Live(_) => self.streams(),
             Scope::Stream(stream) => vec![*stream],
-            Scope::Aggregate(aggregate) => vec![self.count.stream_of(aggregate)],
+            Scope::Aggregate(aggregate) | Scope::Outcome(aggregate) => {
+                vec![self.count.stream_of(aggregate)]
+            }
         };
         for stream in &streams {
             let after = after.get(*stream);
@@ -173,7 +175,7 @@ impl Follower {
 fn is_in_scope(scope: &Scope, raw: &Raw) -> bool {
     match scope {
         Scope::Everything | Scope::Stream(_) => true,
-        Scope::Aggregate(aggregate) => belongs_to(raw, aggregate),
+        Scope::Aggregate(aggregate) | Scope::Outcome(aggregate) => belongs_to(raw, aggregate),
         Scope::Live(names) => raw
             .subject
             .parse::<Subject>()

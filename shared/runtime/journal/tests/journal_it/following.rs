@@ -180,6 +180,36 @@ pub async fn a_tail_of_one_aggregate_shows_nothing_else(world: &World) {
     assert_eq!(next_positions(&mut *later, 3).await, written[7..]);
 }
 
+/// The first wait starts the shared feed. Later ones begin inside it, before it, and overflow it.
+pub async fn waits_for_outcomes_miss_no_event(world: &World) {
+    let journal = world.journal().await;
+    let mut earlier = Vec::new();
+    for (before, after) in [(1, 3), (1, 3), (4, 2), (50, 1), (1, 120)] {
+        let aggregate = execution();
+        let events = history(&aggregate, before + after);
+        let mut written = append_each(&*journal, &events[..before]).await;
+        let scope = Scope::Outcome(aggregate);
+        let mut tail = journal
+            .tail(&written[0].into(), scope.clone())
+            .await
+            .unwrap();
+        journal.append(&history(&execution(), 1)[0]).await.unwrap();
+        written.extend(append_each(&*journal, &events[before..]).await);
+        assert_eq!(
+            next_positions(&mut *tail, written.len() - 1).await,
+            written[1..]
+        );
+        earlier.push((scope, written));
+    }
+    for (scope, written) in earlier {
+        let mut tail = journal.tail(&written[0].into(), scope).await.unwrap();
+        assert_eq!(
+            next_positions(&mut *tail, written.len() - 1).await,
+            written[1..]
+        );
+    }
+}
+
 pub async fn a_tail_beyond_the_end_is_rejected(world: &World) {
     let journal = world.journal().await;
     let mut from = end(&*journal).await;

@@ -155,6 +155,7 @@ conform! {
         a_stream_tail_delivers_only_its_stream_completely_across_batches
         a_tail_buffers_a_limited_number_of_bytes
         a_tail_of_one_aggregate_shows_nothing_else
+        waits_for_outcomes_miss_no_event
         a_tail_beyond_the_end_is_rejected
         a_request_is_handled_by_one_of_the_responders;
     latest:

@@ -436,6 +436,8 @@ impl World {
             in_flight: &|step, attempt| self.is_dispatched(state, step, attempt),
             catalogue: &self.catalogue,
             has_capacity: &|_, _| true,
+            earlier_call: &|_| None,
+            session: &|_| None,
             token_hash: &token_hash,
         };
         running::drive(state, &context)

@@ -57,6 +57,7 @@ async fn the_histories_contain_every_event_that_has_a_decider() {
         EventName::ErasureRecorded,
         EventName::ErasureCompleted,
         EventName::RetentionChanged,
+        EventName::BackupWaitSet,
         EventName::PrincipalAdded,
         EventName::PrincipalChanged,
         EventName::PrincipalTokensChanged,
@@ -89,6 +90,7 @@ async fn the_histories_contain_every_event_that_has_a_decider() {
         EventName::StepAccepted,
         EventName::StepCompensated,
         EventName::SlotsUpdated,
+        EventName::RepeatsUpdated,
         // The notifier's tests replay this one.
         EventName::StepCompared,
         EventName::NoticesReported,

@@ -298,7 +298,9 @@ class LocalCall:
             return {"outcome": "failed", "errorCode": INTERRUPTED, "error": message, "mayHaveBeenDone": False}
         if is_unknown and isinstance(error, loaded("pydantic_ai.exceptions", "CallDeferred") or ()):
             return {"outcome": "completed", "output": "the tool deferred its result to the application"}
-        return {"outcome": "failed", "errorCode": code, "error": message or code, "mayHaveBeenDone": is_unknown}
+        failure: dict[str, Any] = {"outcome": "failed", "errorCode": code, "error": message or code}
+        # After the tool's own error, the action's effect decides. A cancellation is not an `Exception`.
+        return failure if is_unknown and isinstance(error, Exception) else failure | {"mayHaveBeenDone": is_unknown}
 
     def _report(self, outcome: dict[str, Any], plane: ControlPlane) -> None:
         """Never raises, because the function has already run and its result must not be lost."""

@@ -788,6 +788,21 @@ class ApprovalListOutput(TypedDict):
     # The total number of matching items, regardless of `limit`.
     total: int
 
+
+class BackupRequireInput(TypedDict):
+    """`controlPlane.backup.require`: Makes each call that is unsafe to repeat wait until it is backed up, if the
+    storage is outside the data directory. Not in the reference contract."""
+
+    # For this long, such a call waits at most 3 seconds. After a restore, it can then run a second time.
+    acceptRiskMs: NotRequired[int]
+    reason: NotRequired[str]
+
+
+class BackupRequireOutput(TypedDict):
+    acceptedUntil: NotRequired[str]
+    # An opaque log position. Pass it back unchanged; do not parse or compare it.
+    position: str
+
 AmountUnit = Literal["major", "minor"]
 
 # The order of day, month and year in a date such as 01/02/2026.
@@ -1001,7 +1016,7 @@ class HookSettings(TypedDict):
 # An external condition that an execution is waiting for.
 WaitingFor = Literal[
     "draft", "start", "approval", "resume", "retry", "completion", "time", "hold", "signal", "capacity", "connection",
-    "caller"
+    "caller", "backup"
 ]
 
 
@@ -1050,7 +1065,8 @@ class CallReportInput(TypedDict):
     # and can be authorized again.
     errorCode: NotRequired[str]
     executionId: str
-    # For a failed call: `false` if it certainly had no effect, so that it can be repeated. Defaults to `true`.
+    # For a failed call: `false` if it certainly had no effect, so that it can be repeated. By default, the action's
+    # effect decides: only a payment, a message or an irreversible call may have been done.
     mayHaveBeenDone: NotRequired[bool]
     outcome: ReportedOutcome
     # The output of a completed call.
@@ -1515,19 +1531,24 @@ class ExecutionCallerReportInput(TypedDict):
     contract."""
 
     executionId: str
+    # The caller's own ID for the request that waits for the result. Once that request is reported as disconnected, it
+    # cannot collect the result, because nobody reads its response.
+    requestId: NotRequired[str]
     state: CallerState
 
 
 class ExecutionCallerReportOutput(TypedDict):
     executionId: str
+    # True if `requestId` identifies the request that created the execution.
+    isFirstRequest: NotRequired[bool]
     # An opaque log position. Pass it back unchanged; do not parse or compare it.
     position: NotRequired[str]
     status: Status
 
 
 class ExecutionCancelInput(TypedDict):
-    """`controlPlane.execution.cancel`: Cancels an execution. No new steps start, and steps in flight are allowed to
-    finish."""
+    """`controlPlane.execution.cancel`: Cancels an execution. No new steps start. Running tools are told to stop, but
+    payments and irreversible calls finish."""
 
     # The acting principal. Specifying anyone other than the caller requires the `act-as` grant.
     cancelledBy: str
@@ -1796,7 +1817,8 @@ class ConcurrencyLimit(TypedDict):
 
     # The maximum number of simultaneous calls.
     max: int
-    # The skill, as `skill.key`, or the action, as `skill.key/action`.
+    # The skill, as `skill.key`, or the action, as `skill.key/action`. A step that waits for its backup has
+    # `core.backup`, and one in the queue of an MCP server has `core.server`.
     of: str
 
 
@@ -2106,8 +2128,12 @@ class ExecutionListInput(TypedDict):
     mode: NotRequired[Mode | list[Mode]]
     # The number of items to skip. Cannot be combined with `cursor`.
     offset: NotRequired[int]
-    # Filters by requester, and also matches what this principal requested on behalf of others.
+    # Filters by requester, and also matches what this principal requested on behalf of others, and the tasks that act
+    # for them.
     ownerId: NotRequired[str]
+    # Filters by the start of a `requestId` from `intent.submit` or `execution.caller.report`. Matches only unfinished
+    # executions.
+    requestId: NotRequired[str]
     riskTier: NotRequired[RiskTier | list[RiskTier]]
     # Filters by the schedule that submitted the execution.
     scheduleId: NotRequired[str]
@@ -2375,7 +2401,7 @@ class ExecutionRetryManyOutput(TypedDict):
 
 class ExecutionShutdownInput(TypedDict):
     """`controlPlane.execution.shutdown`: Identical to `controlPlane.execution.abort`. Every way of ending a run early
-    behaves the same: no new steps start, and steps in flight are allowed to finish."""
+    behaves like `controlPlane.execution.cancel`."""
 
     reason: NotRequired[str]
     runId: str
@@ -2597,7 +2623,17 @@ class HoldLiftOutput(TypedDict):
 HoldListInput = dict[str, Any]
 
 
+class BackupRisk(TypedDict):
+    """Calls that are unsafe to repeat are sent without their backup. It has no fields if the installation is older than
+    the wait, and nobody has required it."""
+
+    acceptedBy: NotRequired[str]
+    acceptedUntil: NotRequired[str]
+
+
 class HoldListOutput(TypedDict):
+    # Absent if a failing backup holds the calls that are unsafe to repeat.
+    backupRisk: NotRequired[BackupRisk]
     holds: list[Hold]
     # An opaque log position. Pass it back unchanged; do not parse or compare it.
     position: NotRequired[str]
@@ -2727,6 +2763,9 @@ class IntentSubmitInput(TypedDict):
     # Additional data. Set `playbook` and `params` to use a playbook of an installed skill.
     metadata: NotRequired[dict[str, Any]]
     mode: NotRequired[Mode]
+    # The caller's own ID for this request, by which `execution.list` finds a new execution. It is not compared with
+    # that of an identical request.
+    requestId: NotRequired[str]
     start: NotRequired[Start]
     # The text of the intent, up to 64 KiB in UTF-8.
     text: str
@@ -4701,6 +4740,11 @@ class Asks:
 
     @overload
     def ask(
+        self, operation: Literal["backup.require"], input: BackupRequireInput = ...
+    ) -> BackupRequireOutput: ...
+
+    @overload
+    def ask(
         self, operation: Literal["batch.preview"], input: BatchPreviewInput
     ) -> BatchPreviewOutput: ...
 
@@ -5169,6 +5213,11 @@ class AsksAsync:
     async def ask(
         self, operation: Literal["approval.list"], input: ApprovalListInput = ...
     ) -> ApprovalListOutput: ...
+
+    @overload
+    async def ask(
+        self, operation: Literal["backup.require"], input: BackupRequireInput = ...
+    ) -> BackupRequireOutput: ...
 
     @overload
     async def ask(

@@ -8,7 +8,9 @@ import logging
 import os
 import signal
 import ssl
+import threading
 import time
+from collections import deque
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field
@@ -47,6 +49,12 @@ BUSY = json.dumps(
         "unavailable": {"waitMs": 15 * 60 * 1000},
     }
 )
+LATE = json.dumps(
+    {
+        "error": {"code": "CALL_LATE", "message": "the call reached the worker too late to start", "retryable": True},
+        "unavailable": json.loads(BUSY)["unavailable"],
+    }
+)
 BUSY_FOR_OLD_EXECUTORS = json.dumps({"error": json.loads(BUSY)["error"]})
 OTHER_VERSION = json.dumps(
     {
@@ -54,6 +62,8 @@ OTHER_VERSION = json.dumps(
         "unavailable": json.loads(BUSY)["unavailable"],
     }
 )
+# The number of cancellations that are kept. A call that a cancellation has overtaken arrives within seconds.
+CANCELLATIONS_MAX = 1024
 # Effect types that the control plane retries when the outcome is unknown.
 REPEATABLE = {"read", "write"}
 
@@ -95,6 +105,8 @@ class Call:
     ticket: Ticket = field(repr=False)
     # W3C trace context.
     traceparent: str | None = None
+    # Set once the call is cancelled. The handler can then stop early, and raise `Failure` if nothing has happened.
+    cancelled: threading.Event = field(default_factory=threading.Event, repr=False, compare=False)
 
     def accept(self, within_s: float) -> Accepted:
         """Indicates that the work continues after the response. Report the outcome with `Worker.report`."""
@@ -155,6 +167,12 @@ class Worker:
         self._threads = ThreadPoolExecutor(calls_max, "worker")
         # The number of disconnects. The broker allows a response only on the connection that received the call.
         self._connection = 0
+        # The running calls, by idempotency key.
+        self._running: dict[str, Call] = {}
+        # The idempotency key and the attempt of each recent cancellation.
+        self._cancelled: deque[tuple[str, int]] = deque(maxlen=CANCELLATIONS_MAX)
+        # The end of the start window of each call that has just been returned as late, by idempotency key.
+        self._late: dict[str, float] = {}
 
     def action(
         self,
@@ -230,6 +248,9 @@ class Worker:
                 return
             client = await connecting
             skills = [f"cp.skill.{self._workspace}.{name}" for name in self._actions]
+            # Only one worker has the call, so these subscriptions join no queue group.
+            for subject in skills:
+                await client.subscribe(f"{subject}.cancel", cb=partial(self._cancel, client, f"{subject}.cancel"))
             # The first subjects tell the executor that this worker supports large calls.
             served = [subject + chunks.OFFERS for subject in skills] + skills
             # Calls are distributed among the workers in a queue group.
@@ -356,6 +377,31 @@ class Worker:
         self._at_work.add(task)
         task.add_done_callback(self._ended)
 
+    async def _cancel(self, client: Client, subject: str, message: Msg) -> None:
+        if message.subject != subject or not message.reply.startswith(chunks.CALLER_INBOX):
+            log.warning("rejected a message on %s: not from the executor", subject)
+            return
+        body = json.loads(message.data)
+        key, attempt = body["idempotencyKey"], body["attempt"]
+        self._cancelled.append((key, attempt))
+        if (call := self._running.get(key)) and call.attempt <= attempt:
+            call.cancelled.set()
+        await client.publish(message.reply)
+
+    def _time_to_start(self, message: Msg) -> float | None:
+        """Returns what is left of a call's start window, or None if it has used too much of it on the way."""
+        headers, now = message.headers or {}, time.monotonic()
+        age = max(0.0, time.time() - float(headers.get("Cp-Sent-At", "inf")) / 1000)
+        if age <= START_WINDOW_S / 2:
+            return START_WINDOW_S - age
+        self._late = {key: end for key, end in self._late.items() if now < end}
+        key = headers.get("Idempotency-Key", "")
+        # A call that follows this worker's own reply was sent after it, whatever the clocks say.
+        if key in self._late:
+            return self._late[key] - now
+        self._late[key] = now + START_WINDOW_S
+        return None
+
     def _ended(self, task: asyncio.Task[None]) -> None:
         self._at_work.discard(task)
         if not task.cancelled() and (error := task.exception()):
@@ -363,8 +409,13 @@ class Worker:
 
     async def _admit(self, client: Client, message: Msg, connection: int) -> None:
         """Runs a call once there is room for it, or returns it to the control plane."""
+        time_to_start = self._time_to_start(message)
+        if time_to_start is None:
+            log.info("returned a call, because it arrived too late or this machine's clock is ahead")
+            await chunks.send(client, message, LATE.encode())
+            return
         try:
-            async with asyncio.timeout(START_WINDOW_S):
+            async with asyncio.timeout(time_to_start):
                 await self._slots.acquire()
         except TimeoutError:
             log.info("returned a call, because %s calls are running", self._calls_max)
@@ -403,6 +454,8 @@ class Worker:
         _check(action, body["inputs"])
         headers = message.headers or {}
         ticket = Ticket(executionId=body["executionId"], stepId=body["stepId"], token=headers.get("Cp-Token", ""))
+        if key not in self._running and any(it == key and body["attempt"] <= last for it, last in self._cancelled):
+            raise Failure("CALLED_OFF", "the call was cancelled before it started")
         # The caller stops waiting at the deadline, so a call must not start after it.
         in_time = datetime.fromisoformat(body["deadline"]).timestamp() > time.time()
         then = self._memory.begin(
@@ -422,6 +475,7 @@ class Worker:
             execution_id=body["executionId"], step_id=body["stepId"], run_id=body["runId"], attempt=body["attempt"],
             may_have_been_done=then.is_in_doubt, ticket=ticket, traceparent=headers.get("traceparent"),
         )  # fmt: skip
+        self._running[key] = call
         try:
             answer = await self._act(action, call)
         except Failure as failure:
@@ -433,6 +487,8 @@ class Worker:
             self._memory.end(key, "unknown")
             log.exception("%s key=%.12s raised an exception; raise `Failure` if the effect did not occur", name, key)
             return None
+        finally:
+            self._running.pop(key, None)
         log.info("%s key=%.12s attempt=%s: done", name, key, call.attempt)
         return answer
 

@@ -2,11 +2,15 @@
 
 mod invitations;
 mod overlaps;
+mod queue;
 mod recovery;
 pub mod remote;
 mod removals;
+mod repeats;
 mod runner;
 mod schedules;
+mod sessions;
+mod stops;
 mod suggest;
 mod teams;
 

@@ -118,6 +118,11 @@ fn check(world: &World, release: &str, executions: u64, key: &str) {
     let report = world.ask(&["replay", "--all"]);
     assert_eq!(report["summary"]["differences"], 0, "{report:#}");
     assert_eq!(report["summary"]["notRederived"], 0, "{report:#}");
+    // Nobody has accepted the risk, but an existing installation does not wait for its backup.
+    assert_eq!(
+        world.ask(&["hold", "list"])["backupRisk"],
+        serde_json::json!({})
+    );
     let evidence = format!("{RELEASED}/{release}.evidence.json");
     world.ask(&["evidence", "verify", &evidence, "--key", key]);
 }

@@ -241,6 +241,14 @@ fn erasure_change(recorded: &RecordedEvent) -> Option<Change> {
                 .details(&format!("deleted the bytes of {erasures}"))
         }
         Event::RetentionChanged(it) => retention_change(it),
+        Event::BackupWaitSet(it) => {
+            let accepted = it
+                .accepted_until
+                .map(|until| format!("risk accepted until {until}"));
+            Change::new(&"wait for the backup", Some(&it.by))
+                .details(accepted.as_deref().unwrap_or("required"))
+                .reason(it.reason.as_ref())
+        }
         _ => return None,
     })
 }

@@ -1,8 +1,13 @@
-//! `backup`: writes the broker's streams to a directory. `backup --status` checks the continuous backup.
+//! `backup`: writes the broker's streams to a directory. Its options check the continuous backup, and decide
+//! whether calls wait for it.
 
 use std::path::PathBuf;
 
 use client::failure::Failure;
+use contracts::{
+    operations::backup::{RequireInput, RequireOutput},
+    registry::OperationName,
+};
 use ops::{
     backup::Backup,
     broker::BrokerArgs,
@@ -15,19 +20,43 @@ use terminal::{
     session::GlobalArgs,
 };
 
+use crate::arguments::{parse_duration_ms, parse_reason};
+
 #[derive(Debug, clap::Args)]
 pub struct Args {
     /// New or empty directory for a full backup
-    #[arg(value_name = "DIR", required_unless_present = "status")]
+    #[arg(value_name = "DIR", required_unless_present = "action")]
     directory: Option<PathBuf>,
     /// Check the continuous backup instead
-    #[arg(long, conflicts_with = "directory")]
+    #[arg(long, group = "action", conflicts_with = "directory")]
     status: bool,
+    /// Make calls that are unsafe to repeat wait for the continuous backup
+    #[arg(long, group = "action", conflicts_with = "directory")]
+    require: bool,
+    /// Send such calls without their backup for this long; after a restore, they can run twice
+    #[arg(
+        long, group = "action", conflicts_with = "directory", value_name = "DURATION", num_args = 0..=1,
+        default_missing_value = "1h", value_parser = parse_duration_ms,
+    )]
+    accept_risk: Option<u64>,
+    /// Reason for the permanent record of `--require` or `--accept-risk`
+    #[arg(long, conflicts_with_all = ["directory", "status"], value_parser = parse_reason)]
+    reason: Option<String>,
     #[command(flatten)]
     broker: BrokerArgs,
 }
 
 pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
+    if args.require || args.accept_risk.is_some() {
+        return require(
+            RequireInput {
+                accept_risk_ms: args.accept_risk,
+                reason: args.reason,
+            },
+            global,
+        )
+        .await;
+    }
     let Some(directory) = args.directory else {
         return Box::pin(status(args.broker, global)).await;
     };
@@ -60,6 +89,22 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
             size.div_ceil(1 << 20),
             directory.display()
         )
+    });
+    Ok(())
+}
+
+async fn require(input: RequireInput, global: &GlobalArgs) -> Result<(), Failure> {
+    let session = global.session("admin")?;
+    let output: RequireOutput = session
+        .api
+        .call(OperationName::BackupRequire, &input)
+        .await?;
+    session.screen.print_result(&output, || match output.accepted_until {
+        Some(until) => format!(
+            "until {until}, calls that are unsafe to repeat are sent without their backup, so a restore can repeat them\n\
+             to end this sooner, run `controlplane backup --require`"
+        ),
+        None => "calls that are unsafe to repeat now wait for their backup, if the storage is outside the data directory".to_owned(),
     });
     Ok(())
 }

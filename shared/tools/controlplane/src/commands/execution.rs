@@ -40,6 +40,7 @@ use self::{
     view::{render_execution, render_values},
 };
 use crate::output::{REVEAL_HINT, watch};
+use crate::stopped_calls::{Covered, Report, Reported};
 
 #[derive(Debug, clap::Subcommand)]
 pub enum Command {
@@ -76,7 +77,7 @@ pub enum Command {
         #[arg(long, value_parser = parse_mode)]
         mode: Option<Mode>,
     },
-    /// Cancel executions; running steps finish, but no new steps start
+    /// Cancel executions, and tell their running tools to stop; payments and irreversible calls finish
     Cancel {
         #[command(flatten)]
         which: Box<SelectionArgs>,
@@ -270,11 +271,22 @@ async fn cancel(
         .call(OperationName::ExecutionCancel, &input)
         .await?;
     let screen = session.screen;
-    screen.print_result(&output, || {
-        format!(
-            "cancellation requested  {execution_id}  {}",
-            screen.state(output.status.as_str())
-        )
+    let cancelled = Covered::Cancelled(&[execution_id], output.position.as_ref());
+    let report = Report::of(&session.api, &cancelled, screen).await;
+    let reported = Reported {
+        output: &output,
+        executions: report.as_ref(),
+    };
+    screen.print_result(&reported, || {
+        let state = match &report {
+            Some(it) if !it.already_sent.is_empty() => {
+                "a call had already been sent, and may take effect".to_owned()
+            }
+            Some(it) if !it.finished.is_empty() => "too late: its call has finished".to_owned(),
+            Some(it) if !it.stopped.is_empty() => "stopped".to_owned(),
+            Some(_) | None => screen.state(output.status.as_str()),
+        };
+        format!("cancellation requested  {execution_id}  {state}")
     });
     if !screen.is_json()
         && let Ok(found) = client::calls::execution(&session.api, execution_id, None).await

@@ -23,6 +23,8 @@ use terminal::{
     session::GlobalArgs,
 };
 
+use crate::stopped_calls::{Covered, Report, Reported};
+
 /// How often, and at what interval, a hold is requested again while a service is restarting.
 const RETRIES_MAX: u32 = 60;
 const RETRY_INTERVAL: Duration = Duration::from_millis(500);
@@ -110,8 +112,15 @@ pub async fn run(command: Command, global: &GlobalArgs) -> Result<(), Failure> {
             let scope = scope.read()?;
             let input = PlaceInput { scope, reason };
             let output = place(api, &input).await?;
-            tokio::time::sleep(STOP_DELAY_MAX).await;
-            screen.print_result(&output, || render_placed(screen, &output));
+            let report = report_calls(api, &output.hold, screen).await;
+            let reported = Reported {
+                output: &output,
+                executions: report.as_ref(),
+            };
+            screen.print_result(&reported, || render_placed(screen, &output));
+            if let Some(report) = report {
+                report.print(screen);
+            }
             if let Some(warning) = unknown_actor_warning(api, &output.hold).await {
                 screen.with_notes_to_stderr().note("warning", &warning);
             }
@@ -174,6 +183,25 @@ async fn place(api: &Api, input: &PlaceInput) -> Result<PlaceOutput, Failure> {
         }
     }
     api.call(OperationName::HoldPlace, input).await
+}
+
+/// Waits until the hold has reached every worker.
+async fn report_calls(api: &Api, hold: &Hold, screen: Screen) -> Option<Report> {
+    let filter = match &hold.scope {
+        HoldScope::All if !hold.everywhere => json!({}),
+        HoldScope::Actor(id) if !hold.everywhere => json!({ "ownerId": id }),
+        HoldScope::Skill(key) if !hold.everywhere => json!({ "skillKey": key }),
+        // No list selects these executions.
+        HoldScope::All
+        | HoldScope::Actor(_)
+        | HoldScope::Skill(_)
+        | HoldScope::Publisher(_)
+        | HoldScope::Restore => {
+            tokio::time::sleep(STOP_DELAY_MAX).await;
+            return None;
+        }
+    };
+    Report::of(api, &Covered::Held(filter, hold.placed_at), screen).await
 }
 
 /// Fails if the ID was reused and revoked again, because the operator may then mean either principal.

@@ -56,6 +56,9 @@ struct Report {
     notifications: Vec<Finding>,
     /// Absent if the caller can reach neither the log nor the projectors' reports.
     backup: Option<Finding>,
+    /// Present if calls wait for the backup, or an operator has accepted the risk of not waiting.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    backup_wait: Option<Finding>,
     /// Each of these is absent if the caller may not read it.
     trial: Option<BTreeSet<String>>,
     holds: Option<hold::ListOutput>,
@@ -158,6 +161,7 @@ pub async fn run(global: &GlobalArgs) -> Result<(), Failure> {
             None => backup::reported(api).await,
             summary => summary,
         },
+        backup_wait: ops::doctor::backup_wait::check(api, false).await,
         trial: policy.map(|it| it.bundle.trial),
         holds: query(api, OperationName::HoldList, json!({})).await?,
         approvals: query(
@@ -254,6 +258,7 @@ impl Report {
             ("channel", channels.as_slice()),
             ("notices", self.notifications.as_slice()),
             ("backup", self.backup.as_slice()),
+            ("backup", self.backup_wait.as_slice()),
         ] {
             lines.extend(findings.iter().map(|it| render_finding(screen, topic, it)));
         }

@@ -52,10 +52,14 @@ pub enum Backup {
 
 pub async fn check(setup: &Setup, broker: &Broker) -> Result<Vec<Finding>, Failure> {
     let Some(info) = broker.info() else {
-        let reported = match setup.api("admin") {
-            Some(api) => reported(&api).await,
-            None => None,
-        };
+        let mut reported = Vec::new();
+        if let Some(api) = setup.api("admin") {
+            reported.extend(self::reported(&api).await);
+            let has_storage = reported
+                .iter()
+                .any(|it| it.state != super::finding::State::Warning);
+            reported.extend(super::backup_wait::check(&api, has_storage).await);
+        }
         let text = "the backup's files were not checked, because that needs access to the broker";
         return Ok(once(Finding::unknown(text)).chain(reported).collect());
     };
@@ -86,6 +90,11 @@ pub async fn check(setup: &Setup, broker: &Broker) -> Result<Vec<Finding>, Failu
             let location = &binding.settings.location;
             let mut findings = vec![evaluate(location, &backup)];
             findings.extend(check_disk(setup, location));
+            if !binding.is_in_data_directory()
+                && let Some(api) = setup.api("admin")
+            {
+                findings.extend(super::backup_wait::check(&api, true).await);
+            }
             findings
         }
     };

@@ -29,7 +29,8 @@ export function RevokeUser({ id, close }: { id: string; close: () => void }) {
       {work && (
         <ul class="settings-effects" aria-label="Affected work">
           <li>
-            <b>{countOf(work.executionCount, 'unfinished execution')}</b> will be held for an operator.
+            <b>{countOf(work.executionCount, 'unfinished execution')}</b> will be held for an operator. Calls
+            that were already sent can still take effect.
             <Executions ids={work.executions} />
           </li>
           <li>

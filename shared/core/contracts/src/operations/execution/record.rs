@@ -366,10 +366,12 @@ pub enum WaitingFor {
     Connection,
     /// The caller, which runs the step itself.
     Caller,
+    /// The backup, before a call that is unsafe to repeat.
+    Backup,
 }
 
 impl WaitingFor {
-    pub const ALL: [Self; 12] = [
+    pub const ALL: [Self; 13] = [
         Self::Draft,
         Self::Start,
         Self::Approval,
@@ -382,6 +384,7 @@ impl WaitingFor {
         Self::Capacity,
         Self::Connection,
         Self::Caller,
+        Self::Backup,
     ];
 
     pub const fn as_str(self) -> &'static str {
@@ -398,6 +401,7 @@ impl WaitingFor {
             Self::Capacity => "capacity",
             Self::Connection => "connection",
             Self::Caller => "caller",
+            Self::Backup => "backup",
         }
     }
 }
@@ -449,6 +453,16 @@ impl StepSummary {
     /// Returns whether the step failed without necessarily stopping the run, so that the execution's `failure` may omit it.
     pub fn is_isolated_failure(&self) -> bool {
         self.status == StepStatus::Failed && (self.continued.is_some() || self.item_of.is_some())
+    }
+
+    /// Returns whether the step ended with an error that a cancellation of its execution does not explain.
+    pub fn has_own_error(&self) -> bool {
+        use crate::step_error::StepError;
+        let is_stop = |it: StepError| {
+            it.is_retryable() || matches!(it, StepError::CalledOff | StepError::ToolCancelled)
+        };
+        let code = self.error_code.as_deref();
+        code.is_some_and(|it| !StepError::parse(it).is_some_and(is_stop))
     }
 
     /// Returns whether a step with side effects completed after an attempt with an unknown outcome.

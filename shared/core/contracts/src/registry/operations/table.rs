@@ -53,7 +53,7 @@ operation_names! {
         RetentionSet, RetentionHold, RetentionRelease, RetentionGet, ErasurePreview, ErasureRequest,
         ErasureCancel, ErasureList,
     },
-    holds::{HoldPlace, HoldLift, HoldList},
+    holds::{HoldPlace, HoldLift, HoldList, BackupRequire},
     principals::{
         PrincipalAdd, PrincipalChange, PrincipalRotate, PrincipalRevoke, PrincipalReinstate,
         PrincipalGet, PrincipalList,

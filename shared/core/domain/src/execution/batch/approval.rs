@@ -46,6 +46,7 @@ impl Step {
     fn needs_own_approval(&self) -> bool {
         !self.runs_as_planned()
             || self.is_repeat
+            || self.repeats.is_some()
             || self.blocks > 0
             || self.retained_approval.is_some()
     }

@@ -146,6 +146,7 @@ pub(super) fn proposed(
     match step.state {
         StepState::Pending | StepState::RetryWait { .. } if step.open_block().is_none() => {
             step.clear_delay();
+            step.repeats = event.repeats.or(step.repeats);
             // The work of an accepted call can still succeed after it was resolved as not done.
             let may_have_happened = !step.unknown_outcomes.is_empty()
                 || step.reservations.has_accepted(&step.not_done_attempts);
@@ -243,6 +244,7 @@ pub(super) fn started(
     step.attempts = event.attempt;
     step.last_started_at = Some(event.started_at);
     step.connection.clone_from(&event.connection);
+    step.session.clone_from(&event.session);
     step.reservations.record_attempt();
     let earlier_token = step.tokens.insert(event.attempt, event.token_hash);
     assert!(earlier_token.is_none(), "attempt numbers are never reused");

@@ -43,7 +43,10 @@ pub(super) fn blocked(known: &mut ExecutionState, event: &Arc<StepBlocked>) -> F
             step.offer = None;
             if let Some(batch) = &mut step.batch {
                 batch.earlier_approvals.extend(step.block.take());
-                // INVARIANT: all approvals of a batch cover the same account.
+                // INVARIANT: all approvals of a batch cover the same account and session.
+                batch
+                    .earlier_approvals
+                    .retain(|it| it.opened.session.is_none() || it.opened.session == event.session);
                 batch.earlier_approvals.retain(|it| {
                     let accounts = it.opened.connection.as_ref().zip(event.connection.as_ref());
                     accounts.is_none_or(|(earlier, current)| earlier.is_same_account(current))

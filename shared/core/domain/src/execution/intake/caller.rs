@@ -12,7 +12,7 @@ use contracts::{
         intake::{CallerReported, CallerState, ReportedOutcome},
     },
     facts::{Actor, StepFacts},
-    ids::{ExecutionId, PrincipalId, WorkspaceId},
+    ids::{ExecutionId, Fingerprint, PrincipalId, WorkspaceId},
     operations::intent::Join,
     task::{RepeatedCall, RepeatedOutcome},
     time::Timestamp,
@@ -121,14 +121,24 @@ pub fn repeated_call(known: &ExecutionState) -> Option<RepeatedCall> {
 /// retried concurrently.
 pub fn report_caller(
     known: &ExecutionState,
-    state: CallerState,
+    (state, request_id): (CallerState, Option<&Fingerprint>),
     by: &Actor,
     now: Timestamp,
 ) -> Decision {
     check_requester(known, by)?;
+    let earlier = known
+        .requests
+        .iter()
+        .find(|it| Some(&it.0) == request_id)
+        .map(|it| it.1);
+    let is_below_limit = known.head.version < DISCONNECTS_UNTIL_VERSION;
+    let is_news =
+        request_id.is_some() && earlier != Some(state) && is_below_limit && !known.is_finished();
     let is_change = match state {
+        // Nobody reads the response to that request.
+        _ if earlier == Some(CallerState::Disconnected) => false,
+        CallerState::Disconnected | CallerState::Waiting if is_news => true,
         CallerState::Disconnected => {
-            let is_below_limit = known.head.version < DISCONNECTS_UNTIL_VERSION;
             is_below_limit && check_open(known).is_ok() && known.caller == Caller::Waiting
         }
         CallerState::Waiting => check_open(known).is_ok() && known.caller != Caller::Waiting,
@@ -137,6 +147,7 @@ pub fn report_caller(
     let event = CallerReported {
         execution_id: known.id,
         state,
+        request_id: request_id.cloned(),
         by: by.clone(),
         reported_at: now,
         rules: RULES_VERSION,

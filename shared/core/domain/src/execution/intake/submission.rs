@@ -5,7 +5,7 @@ use contracts::{
     confirmation::Confirmation,
     events::{RULES_VERSION, intake::IntentReceived},
     facts::Actor,
-    ids::{EventId, ExecutionId, IntentId, WorkspaceId, uuid_v5},
+    ids::{EventId, ExecutionId, Fingerprint, IntentId, WorkspaceId, uuid_v5},
     operations::{
         call::{CALL_FIELD, PROPOSAL_FIELD},
         intent::CALLER_CHANNEL,
@@ -45,6 +45,9 @@ pub struct Submission {
     /// See [`IntentReceived::epoch`].
     #[serde(skip_serializing_if = "Option::is_none")]
     pub epoch: Option<Timestamp>,
+    /// See [`IntentReceived::request_id`]. Not part of any digest.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub request_id: Option<Fingerprint>,
 }
 
 impl Submission {
@@ -61,6 +64,7 @@ impl Submission {
             deadline_at: event.deadline_at,
             repeats: event.repeats,
             epoch: event.epoch,
+            request_id: event.request_id.clone(),
             confirmation: event.confirmation.clone(),
             schedule: event.schedule.clone(),
         }
@@ -190,6 +194,7 @@ pub fn submit(
                 deadline_at: submission.deadline_at,
                 repeats: submission.repeats,
                 epoch: submission.epoch,
+                request_id: submission.request_id.clone(),
                 confirmation: submission.confirmation.clone(),
                 schedule: submission.schedule.clone(),
                 rules: RULES_VERSION,

@@ -1,10 +1,11 @@
-//! Attempts that have started: when another process takes one over, and how one ends without a response.
+//! Attempts that have started: when another process takes one over, when its tool is told to stop, and how
+//! one ends without a response.
 
 use contracts::{
     event::Event,
     events::{
         RULES_VERSION,
-        executor::{EffectOutcome, StepFailed, StepStarted},
+        executor::{EffectOutcome, FailureCode, StepFailed, StepStarted},
     },
     ids::StepId,
     plan::PlanStep,
@@ -12,7 +13,9 @@ use contracts::{
     time::Timestamp,
 };
 
-use super::{Transition, finish_from_report, is_ownerless, timed_out, waiting::finish_wait};
+use super::{
+    Transition, finish_from_report, is_ownerless, needs_no_call, timed_out, waiting::finish_wait,
+};
 use crate::execution::{
     attempt_outcome::{self, Failure},
     context::{CatalogueReadSet, Context},
@@ -94,6 +97,7 @@ fn take_over(
         takeover: true,
         may_have_run: false,
         batch_approval: None,
+        session: run.steps.get(&step.id).and_then(|it| it.session.clone()),
         connection: run.steps.get(&step.id).and_then(|it| it.connection.clone()),
         owner: context.owner,
         idempotency_key: known.effective_for(step).idempotency_key(),
@@ -106,6 +110,24 @@ fn take_over(
         rules: RULES_VERSION,
     }
     .into()
+}
+
+/// Returns the running calls of a cancelled execution whose tools must be told to stop.
+pub fn calls_to_cancel(known: &ExecutionState) -> Vec<(&PlanStep, &Attempt)> {
+    let Some((run, _)) = known
+        .run()
+        .zip(known.stop_with_code(FailureCode::Cancelled))
+    else {
+        return Vec::new();
+    };
+    let may_stop = |step: &PlanStep| {
+        let facts = run.step_facts(&step.id);
+        step.undoes.is_none() && !needs_no_call(step) && facts.is_some_and(|it| !it.must_finish())
+    };
+    run.active_steps()
+        .filter_map(|(step, state)| Some((step, state.attempt()?)))
+        .filter(|it| may_stop(it.0))
+        .collect()
 }
 
 /// Finishes an attempt that no other process will finish while the run is stopping.

@@ -59,8 +59,16 @@ impl Run {
                 by.acting_principal()
             ))
         });
+        let repeated = self.steps.get(&step.id).and_then(|it| it.repeats);
+        let repeated = repeated.map(|it| {
+            format!(
+                "{}, so repeating it requires approval",
+                it.describe_earlier()
+            )
+        });
         let causes = outdated
             .into_iter()
+            .chain(repeated)
             .chain(self.compensation_approval_cause(step));
         causes.reduce(|one, other| format!("{one}; {other}"))
     }
@@ -315,6 +323,8 @@ fn policy_reason(run: &Run, step: &PlanStep, state: &Step, verdict: &StepVerdict
     }
     if run.compensation_approval_cause(step).is_some() {
         "an approver must decide whether to compensate".to_owned()
+    } else if state.repeats.is_some() {
+        "an approver must decide whether to repeat it".to_owned()
     } else if state.correction_outdated_by.is_some() {
         "an approver must decide whether the inputs still apply".to_owned()
     } else {

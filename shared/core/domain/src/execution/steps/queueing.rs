@@ -1,13 +1,14 @@
-//! Steps that are allowed to start but must wait for a slot of a concurrency limit.
+//! Steps that are allowed to start but must wait for their backup, a slot of a concurrency limit, or their server.
 
 use contracts::{
+    concurrency::ConcurrencyLimit,
     events::{RULES_VERSION, executor::StepQueued},
     hold::PROPAGATION_DELAY_MAX,
     plan::PlanStep,
     time::Timestamp,
 };
 
-use super::Transition;
+use super::{Transition, is_wait_only};
 use crate::{
     execution::{
         context::Context,
@@ -17,6 +18,12 @@ use crate::{
     slots,
 };
 
+/// Returns whether the backup must know of a step's execution before the step is started or offered. Otherwise, its
+/// caller's retry would repeat the call after a restore.
+pub fn needs_backup(known: &ExecutionState, run: &Run, (step, state): (&PlanStep, &Step)) -> bool {
+    !is_wait_only(step) && state.offer.is_none() && run.repeat_needs_confirmation(step, known.rules)
+}
+
 /// Returns the transition of a step whose limit has no free slot, or `None` if the step can start.
 pub(super) fn wait_for_slot(
     known: &ExecutionState,
@@ -25,10 +32,12 @@ pub(super) fn wait_for_slot(
     state: &Step,
     context: &Context<'_>,
 ) -> Option<Transition> {
-    let limit = slots::limit_of(known, step, context.catalogue)?;
-    if (context.has_capacity)(&step.id, &limit.of) {
-        return None;
-    }
+    let backup = needs_backup(known, run, (step, state)).then(ConcurrencyLimit::backup);
+    let mut limits = backup
+        .into_iter()
+        .chain(slots::limit_of(known, step, context.catalogue))
+        .chain(std::iter::once_with(ConcurrencyLimit::server));
+    let limit = limits.find(|it| !(context.has_capacity)(&step.id, &it.of))?;
     if state.queued.as_ref().is_some_and(|it| it.limit == limit) {
         return Some(Transition::Idle);
     }

@@ -168,6 +168,7 @@ fn original(world: &World) -> Submission {
         deadline_at: intent.deadline_at,
         repeats: intent.repeats,
         epoch: None,
+        request_id: None,
         confirmation: intent.confirmation,
         schedule: intent.schedule,
     }
@@ -424,7 +425,7 @@ fn comment(world: &World) -> Response {
 
 fn report_caller(world: &World, caller: CallerState) -> Response {
     to_execution(world, |state| {
-        intake::report_caller(state, caller, &actor("sam"), world.time())
+        intake::report_caller(state, (caller, None), &actor("sam"), world.time())
     })
 }
 

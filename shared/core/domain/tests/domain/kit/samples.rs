@@ -196,6 +196,7 @@ pub fn sample(name: EventName, world: &World) -> Event {
         EventName::CallerReported => intake::CallerReported {
             execution_id,
             state: intake::CallerState::Disconnected,
+            request_id: None,
             by,
             reported_at: time,
             rules,
@@ -276,6 +277,14 @@ pub fn sample(name: EventName, world: &World) -> Event {
             by,
             reason: None,
             cancelled_at: time,
+            rules,
+        }
+        .into(),
+        EventName::BackupWaitSet => contracts::events::workspace::BackupWaitSet {
+            accepted_until: None,
+            by,
+            reason: None,
+            set_at: time,
             rules,
         }
         .into(),
@@ -488,6 +497,12 @@ pub fn sample(name: EventName, world: &World) -> Event {
         | EventName::TaskCallRecorded
         | EventName::TaskValuesAttempted
         | EventName::TaskResultRecorded => committed_sample(name),
+        EventName::RepeatsUpdated => executor::RepeatsUpdated {
+            calls: Vec::new(),
+            updated_at: time,
+            rules,
+        }
+        .into(),
         EventName::SlotsUpdated => executor::SlotsUpdated {
             limit: ConcurrencyLimit {
                 of: "ops".to_owned(),
@@ -569,6 +584,7 @@ pub fn sample(name: EventName, world: &World) -> Event {
                 risk_tier: evaluation.risk_tier,
                 steps: evaluation.steps,
                 facts: evaluation.facts,
+                effects: [].into(),
                 policy_version: None,
                 engine_version: String::new(),
                 verified_at: time,
@@ -580,6 +596,8 @@ pub fn sample(name: EventName, world: &World) -> Event {
         }
         EventName::StepJudged => verifier::StepJudged {
             counts: BTreeSet::new(),
+            effect_id: None,
+            item_effects: Vec::new(),
             execution_id,
             run_id,
             step_id,
@@ -679,6 +697,7 @@ pub fn sample(name: EventName, world: &World) -> Event {
             inputs: json!({}),
             inputs_digest,
             reason: executor::ProposalReason::InputsKnown,
+            repeats: None,
             proposed_at: time,
             catalogue: 0,
             facts_digest,
@@ -686,6 +705,7 @@ pub fn sample(name: EventName, world: &World) -> Event {
         }
         .into(),
         EventName::StepBlocked => executor::StepBlocked {
+            session: None,
             connection: None,
             item: None,
             execution_id,
@@ -704,6 +724,7 @@ pub fn sample(name: EventName, world: &World) -> Event {
         }
         .into(),
         EventName::StepStarted => executor::StepStarted {
+            session: None,
             may_have_run: false,
             connection: None,
             batch_approval: None,

@@ -27,6 +27,7 @@
     1.325  e12 v13: `charge` starts, attempt 1
     1.325  the worker receives `charge`, attempt 1
     1.325  the worker performs `charge`
+    2.825  budget eaa45974398e25799a5e9cf52f5e564936b66ec2184055032dce23f7344000fe v1: 1 calls guard an effect
     2.825  e12 v14: `charge` fails, attempt 1, with TIMEOUT: outcome unknown, will not be retried
     3.125  the faults stop
    41.125  e12 v15: `list-1` fails, attempt 1, with TIMEOUT: outcome unknown, will not be retried

@@ -312,9 +312,16 @@ async fn a_cancelled_request_collects_no_result() {
     let (agent, patient) = (office.agent(0).await, office.patient_agent().await);
     let first = pending(&agent.call("office__send", json!({})).await);
     // Like a client that has timed out, this one cancels its request and leaves the connection open.
-    patient.cancel(1).await;
-    office.approve(&first);
-    assert_eq!(patient.wait_for(&first).await["content"][0], text("call 1"));
+    let cancelling = async {
+        office
+            .world
+            .wait_until(&first, "execution.caller.reported")
+            .await;
+        patient.cancel(1).await;
+        office.approve(&first);
+    };
+    let (unread, ()) = tokio::join!(patient.wait_for(&first), cancelling);
+    assert_eq!(unread["content"][0], text("call 1"));
     assert_eq!(id(&patient.call("office__send", json!({})).await), first);
     assert_eq!(office.calls().len(), 1);
 }

@@ -159,11 +159,15 @@ async fn the_approver_of_a_compensation_sees_the_error_of_the_tool() {
     let failure =
         json!({ "content": [{ "type": "text", "text": "no such file" }], "isError": true });
     let plan = json!({ "steps": [
-        { "id": "a", "uses": "office__set", "with": { "reply": failure },
+        { "id": "a", "uses": "office__send", "with": { "reply": failure },
           "compensate": { "uses": "office__set", "with": {} } },
     ] });
     let id = pending(&agent.submit_plan("Move it", &plan).await);
     agent.wait_until_blocked(&id).await;
+    office.approve(&id);
+    agent
+        .wait_until_pending_with(&id, "which it compensates")
+        .await;
     let approval = office.approval(&id);
     assert!(approval.to_string().contains("no such file"), "{approval}");
     office.world.replays_without_differences();
@@ -301,16 +305,26 @@ async fn compensation_requires_approval_only_while_a_write_has_an_unknown_outcom
     assert_eq!(office.calls().len(), 3);
 
     let error = json!({ "content": [], "isError": true });
-    for (reply, calls) in [(error, 5), (json!("crash"), 8)] {
-        let id = pending(&agent.call("submit_plan", plan("office__set", reply)).await);
-        agent
-            .wait_until_pending_with(&id, "step `b` has an unknown outcome")
-            .await;
-        assert_eq!(office.calls().len(), calls);
-        office.approve(&id);
-        let result = patient.wait_for(&id).await;
-        contains(&result["content"][0], "Compensated: `a`.");
-    }
+    let result = patient
+        .call("submit_plan", plan("office__set", error))
+        .await;
+    contains(&result["content"][0], "Compensated: `a`.");
+    assert_eq!(office.calls().len(), 6);
+
+    let id = pending(
+        &agent
+            .call("submit_plan", plan("office__set", json!("crash")))
+            .await,
+    );
+    agent
+        .wait_until_pending_with(&id, "step `b` has an unknown outcome")
+        .await;
+    assert_eq!(office.calls().len(), 8);
+    office.approve(&id);
+    contains(
+        &patient.wait_for(&id).await["content"][0],
+        "Compensated: `a`.",
+    );
     office.world.replays_without_differences();
 }
 
@@ -346,8 +360,9 @@ async fn a_failed_compensation_is_an_incident_until_an_operator_resolves_it() {
     let office = Office::open().await;
     let (agent, world) = (office.patient_agent().await, &office.world);
     let failure = json!({ "reply": { "content": [], "isError": true } });
+    let crash = json!({ "reply": "crash" });
     let plan = json!({ "steps": [
-        { "id": "a", "uses": "office__set", "with": {}, "compensate": { "uses": "office__set", "with": failure } },
+        { "id": "a", "uses": "office__set", "with": {}, "compensate": { "uses": "office__set", "with": crash } },
         { "id": "b", "uses": "office__get", "needs": ["a"], "with": failure },
     ] });
     let result = agent.submit_plan("Set it", &plan).await;

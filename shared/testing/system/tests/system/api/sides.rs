@@ -351,7 +351,8 @@ fn role(operation: Op) -> &'static str {
 
 /// Operations that create an object or do not refer to an existing one. They cannot be tried on objects of the
 /// other workspace.
-pub const NAMES_NOTHING: [Op; 50] = [
+pub const NAMES_NOTHING: [Op; 51] = [
+    Op::BackupRequire,
     Op::ConnectionStart,
     Op::ConnectionAdd,
     Op::ConnectionRevoke,

@@ -12,8 +12,11 @@ for line in sys.stdin:
         info = {"name": "counter", "version": "1"}
         reply = {"result": {"protocolVersion": "2025-06-18", "capabilities": {"tools": {}}, "serverInfo": info}}
     elif method == "tools/list":
-        tool = {"name": "list", "inputSchema": {"type": "object"}, "annotations": {"readOnlyHint": True}}
-        reply = {"result": {"tools": [tool]}}
+        tools = [
+            {"name": name, "inputSchema": {"type": "object"}, "annotations": {"readOnlyHint": name == "list"}}
+            for name in ("list", "select", "migrate")
+        ]
+        reply = {"result": {"tools": tools}}
     elif method == "tools/call":
         calls += 1
         with open(sys.argv[1], "a") as file:

@@ -1,6 +1,7 @@
 //! Restores a backup after more has happened. The bank keeps its own ledger, and ignores idempotency keys.
 
 mod from_storage;
+mod outage;
 
 use std::{
     collections::BTreeSet,
@@ -142,6 +143,8 @@ async fn a_careless_review_repeats_no_payment_and_undoes_no_finished_order() {
         "id": "pay", "uses": "bank/pay", "forEach": ["item"], "maxItems": 9, "with": { "to": { "$item": "" } },
     }] });
     let batch = lost.submit_blocked("Pay all", &draft.to_string()).await;
+    remote_users::add(&lost, "gone", &["--role", "approver"]);
+    lost.ask(&["user", "revoke", "gone"]);
     take_backup(&lost);
     approve(&lost, &paid);
     lost.watch(&paid).exits(0);
@@ -158,6 +161,7 @@ async fn a_careless_review_repeats_no_payment_and_undoes_no_finished_order() {
             &paid,
             &order,
             "6 executions will resume",
+            "the latest revocations in effect:\n  gone, at",
             &format!("\n  {later} pay\n"),
         ]);
     finish_review(&world);

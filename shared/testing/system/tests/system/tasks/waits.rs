@@ -28,7 +28,8 @@ async fn a_pending_or_rejected_call_is_not_covered_in_another_form() {
     task.send("bob@example.com", "two").await.ran();
     world.ask(&["execution", "approve", &plan, "--yes"]);
     world.wait_until(&plan, "execution.completed").await;
-    task.send("BOB@example.com", "one").await.ran();
+    // That approval covers only its own call.
+    task.send("BOB@example.com", "one").await.asked(&first);
     world.replays_without_differences();
 }
 

@@ -9,6 +9,7 @@ use contracts::{
         several::{Several, VALUES_MAX},
     },
     plan::Status,
+    position::Positions,
     registry::OperationName,
 };
 use terminal::{
@@ -17,7 +18,10 @@ use terminal::{
 };
 
 use super::list::{self, Filter};
-use crate::output::execution_list;
+use crate::{
+    output::execution_list,
+    stopped_calls::{Covered, Report},
+};
 
 /// The number of executions previewed before the confirmation prompt.
 const PREVIEW_COUNT: usize = 5;
@@ -103,7 +107,8 @@ impl SelectionArgs {
 /// The number of executions with each outcome.
 #[derive(Default)]
 struct Tally {
-    done: usize,
+    done: Vec<ExecutionId>,
+    position: Positions,
     rejected: usize,
     unknown: usize,
 }
@@ -173,6 +178,13 @@ pub async fn run(
             request.execute(ids.iter().copied(), &mut tally).await?;
         }
     }
+    if matches!(bulk_operation, BulkOperation::Cancel) {
+        let Session { api, screen, .. } = &request.session;
+        let cancelled = Covered::Cancelled(&tally.done, Some(&tally.position));
+        if let Some(report) = Report::of(api, &cancelled, *screen).await {
+            report.print(*screen);
+        }
+    }
     request.finish(&tally)
 }
 
@@ -228,7 +240,7 @@ impl Request {
         screen.print_json_page(&output);
         for outcome in &output.outcomes {
             match outcome.result {
-                OutcomeResult::Done => tally.done += 1,
+                OutcomeResult::Done => tally.done.push(outcome.execution_id),
                 OutcomeResult::Refused => tally.rejected += 1,
                 OutcomeResult::Unknown => tally.unknown += 1,
             }
@@ -236,7 +248,10 @@ impl Request {
                 screen.line(&render_outcome(screen, outcome));
             }
         }
-        let progress = format!("{} {}", tally.done, self.operation.past_tense());
+        for reached in output.position.iter().flat_map(Positions::iter) {
+            tally.position.advance(reached);
+        }
+        let progress = format!("{} {}", tally.done.len(), self.operation.past_tense());
         screen.line(&screen.faint(&progress));
         Ok(())
     }
@@ -247,11 +262,6 @@ impl Request {
             unknown,
             ..
         } = *tally;
-        if tally.done > 0 && matches!(self.operation, BulkOperation::Cancel) {
-            self.session.screen.line(
-                "calls that had already been sent still finish: `controlplane log` shows which did",
-            );
-        }
         if unknown > 0 {
             self.print_retry_hint();
             return Err(Failure::Unsuccessful(format!(

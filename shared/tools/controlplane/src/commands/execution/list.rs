@@ -44,7 +44,7 @@ pub struct Filter {
     /// Filter by requester
     #[arg(long, value_name = "PRINCIPAL")]
     actor: Option<PrincipalId>,
-    /// Like `--actor`, but also match what the principal requested on behalf of others
+    /// Like `--actor`, but also match what the principal requested on behalf of others, and the tasks that act for them
     #[arg(long, value_name = "PRINCIPAL")]
     owner: Option<PrincipalId>,
     /// Filter by the channel specified in the intent
@@ -57,7 +57,7 @@ pub struct Filter {
     #[arg(long, value_name = "TASK")]
     task: Option<TaskId>,
     /// Filter by what the execution is waiting for: draft, start, approval, resume, retry, completion, time, hold,
-    /// capacity, signal or caller; may be repeated
+    /// capacity, backup, signal or caller; may be repeated
     #[arg(long, value_name = "WHAT", value_delimiter = ',', value_parser = parse_waiting_for)]
     waiting_for: Vec<WaitingFor>,
     /// Filter by mode: autonomous, assist or observe; may be repeated
@@ -148,6 +148,7 @@ impl Filter {
     /// Builds the request for the first page.
     pub fn input(self, limit: u32) -> ListInput {
         ListInput {
+            request_id: None,
             workspace_id: None,
             status: None,
             statuses: Several::of(self.status),

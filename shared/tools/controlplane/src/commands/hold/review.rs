@@ -3,7 +3,7 @@
 use client::{api::Api, calls, failure::Failure};
 use contracts::{
     hold::HoldScope,
-    operations::{approval, execution, hold},
+    operations::{approval, execution, hold, principal::PrincipalSummary},
     plan::Status,
     registry::OperationName,
     time::Timestamp,
@@ -17,6 +17,7 @@ use terminal::{
 use crate::output::execution_list;
 
 const SHOWN_MAX: u32 = 100;
+const REVOCATIONS_MAX: usize = 10;
 
 #[derive(Debug, clap::Args)]
 pub struct Args {
@@ -86,6 +87,7 @@ impl Args {
             );
         }
         warn_of_unknown_outcomes(api, screen).await?;
+        list_revocations(api, screen).await?;
         screen.line(
             "first repeat any revocations, holds and rule changes that were made after the backup",
         );
@@ -100,6 +102,33 @@ impl Args {
             "lift it",
         )
     }
+}
+
+/// Shows the latest revocations that were restored, so that the operator can see which ones are missing.
+async fn list_revocations(api: &Api, screen: Screen) -> Result<(), Failure> {
+    let listed = calls::all_items(
+        api,
+        OperationName::PrincipalList,
+        json!({ "includeRevoked": true }),
+    )
+    .await;
+    let Some(users): Option<Vec<PrincipalSummary>> = calls::if_permitted(listed)? else {
+        return Ok(());
+    };
+    let mut revoked: Vec<_> = users
+        .iter()
+        .filter_map(|it| Some((it.revoked_at?, &it.id)))
+        .collect();
+    revoked.sort_unstable();
+    screen.line(if revoked.is_empty() {
+        "nobody is revoked"
+    } else {
+        "the latest revocations in effect:"
+    });
+    for (at, id) in revoked.iter().rev().take(REVOCATIONS_MAX) {
+        screen.line(&sanitize_text(&format!("  {id}, at {at}")));
+    }
+    Ok(())
 }
 
 /// A call that was in flight can time out before the review, so its execution is no longer unfinished.

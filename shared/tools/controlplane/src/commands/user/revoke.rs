@@ -6,7 +6,7 @@ use client::{api::Api, failure::Failure};
 use contracts::{
     hold::STOP_DELAY_MAX,
     ids::PrincipalId,
-    operations::principal::{ChangeOutput, OpenVote, RevokeInput, Work},
+    operations::principal::{ChangeOutput, OpenVote, RevokeInput, WORK_ITEMS_MAX, Work},
     problem::Code,
     registry::OperationName,
 };
@@ -24,6 +24,8 @@ use super::{
     password_file,
     target::{self, Target, TargetArgs},
 };
+
+use crate::stopped_calls::{Covered, Report};
 
 #[derive(Debug, clap::Args)]
 pub struct Args {
@@ -55,7 +57,7 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
         screen.print_result(&json!({ "id": id, "revoked": false, "work": work }), || {
             format!(
                 "revoking `{id}` would have these effects:\n{}",
-                describe(&work)
+                describe(&work, Vec::new())
             )
         });
         return Ok(());
@@ -65,7 +67,7 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
     let revocation = before.as_ref().map(|it| {
         it.principal.revocations.unwrap_or(0) + u32::from(it.principal.revoked_at.is_none())
     });
-    let work = before.map(|it| it.work);
+    let mut work = before.map(|it| it.work);
     let input = RevokeInput {
         principal_id: id.clone(),
         reason: args.reason,
@@ -77,28 +79,64 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
             revoke_in_file(location, api.as_ref(), &input, global).await?
         }
     };
-    if global.context().is_ok() {
-        tokio::time::sleep(STOP_DELAY_MAX).await;
+    let report = report_calls(api, id, global).await;
+    if let Some((work, report)) = work.as_mut().zip(report.as_ref()) {
+        work.execution_count = report.stopped.len() as u64;
+        work.executions = report
+            .stopped
+            .iter()
+            .copied()
+            .take(WORK_ITEMS_MAX as usize)
+            .collect();
     }
-    screen.print_result(&json!({ "id": id, "revoked": true, "work": work }), || {
-        let unknown =
-            "its unused votes lapse, and its unfinished executions are held for an operator";
-        lines.push(work.as_ref().map_or_else(|| unknown.to_owned(), describe));
-        if work.as_ref().is_none_or(|work| work.execution_count > 0) {
-            let prefix = global.command_prefix();
-            let id = shell_quote(id.as_str());
-            // The time excludes the executions of a later user with this name.
-            let now = System.now();
-            let revocation =
-                revocation.map_or_else(String::new, |it| format!(" --revocation {it}"));
-            lines.push(format!(
+    screen.print_result(
+        &json!({ "id": id, "revoked": true, "work": work, "executions": report }),
+        || {
+            let unknown =
+                "its unused votes lapse, and its unfinished executions are held for an operator";
+            let exceptions = report
+                .iter()
+                .flat_map(Report::describe_exceptions)
+                .collect();
+            lines.push(
+                work.as_ref()
+                    .map_or_else(|| unknown.to_owned(), |it| describe(it, exceptions)),
+            );
+            if work.as_ref().is_none_or(|work| work.execution_count > 0) {
+                let prefix = global.command_prefix();
+                let id = shell_quote(id.as_str());
+                // The time excludes the executions of a later user with this name.
+                let now = System.now();
+                let revocation =
+                    revocation.map_or_else(String::new, |it| format!(" --revocation {it}"));
+                lines.push(format!(
                 "to cancel the executions: {prefix} execution cancel --owner {id} --until {now}\n\
                  to let them continue: {prefix} hold lift --revoked {id}{revocation}"
             ));
-        }
-        lines.join("\n")
-    });
+            }
+            lines.join("\n")
+        },
+    );
     Ok(())
+}
+
+/// Waits until the revocation has reached every worker.
+async fn report_calls(api: Option<&Api>, id: &PrincipalId, global: &GlobalArgs) -> Option<Report> {
+    let revoked_at = target::try_get(api, id)
+        .await
+        .and_then(|it| it.principal.revoked_at);
+    if let Some((api, at)) = api.zip(revoked_at) {
+        return Report::of(
+            api,
+            &Covered::Held(json!({ "ownerId": id }), at),
+            global.screen(),
+        )
+        .await;
+    }
+    if global.context().is_ok() {
+        tokio::time::sleep(STOP_DELAY_MAX).await;
+    }
+    None
 }
 
 /// Returns `false` if the user was already revoked.
@@ -150,12 +188,14 @@ async fn revoke_in_file(
     Ok(lines)
 }
 
-fn describe(work: &Work) -> String {
+/// `exceptions` describes the executions that were not held in time.
+fn describe(work: &Work, exceptions: Vec<String>) -> String {
     let executions = work.executions.iter().map(ToString::to_string);
     let step = |it: &OpenVote| format!("{} step `{}`", it.execution_id, it.step_id);
     let votes = work.votes.iter().map(step);
     let schedules = work.schedules.iter().map(ToString::to_string);
-    let mut sections = vec![
+    let mut sections = exceptions;
+    sections.extend([
         section(
             work.execution_count,
             "unfinished execution",
@@ -164,7 +204,7 @@ fn describe(work: &Work) -> String {
         ),
         section(work.vote_count, "vote", "withdrawn", votes),
         section(work.schedule_count, "schedule", "stopped", schedules),
-    ];
+    ]);
     if work.quorum_count > 0 {
         let effect = "left with too few approvers";
         let steps = work.quorums.iter().map(step);

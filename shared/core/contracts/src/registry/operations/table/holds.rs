@@ -1,10 +1,10 @@
-//! Operations that place, lift and list holds.
+//! Operations that place, lift and list holds, and that let a failing backup hold calls.
 
 use serde_json::json;
 
 use crate::{
     event::EventName,
-    operations::hold,
+    operations::{backup, hold},
     problem::Code,
     registry::{
         examples::HOLD_SCOPE,
@@ -35,5 +35,11 @@ operations! {
         query(Grant::ExecutionRead) {
             section: Section::Extension,
             example: || json!({}),
+        }
+    BackupRequire = "controlPlane.backup.require", backup::RequireInput => backup::RequireOutput,
+        command(Grant::RetentionManage) {
+            section: Section::Extension,
+            emits: &[EventName::BackupWaitSet],
+            example: || json!({ "acceptRiskMs": 3_600_000, "reason": "The storage is being replaced" }),
         }
 }

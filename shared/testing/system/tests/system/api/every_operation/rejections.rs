@@ -184,9 +184,10 @@ pub fn refused(shown: &Shown, operation: OperationName) -> (Request, Code) {
             let request = Request::of("viewer", input).typed(&["notice", "test", "nobody"]);
             (request, Code::Forbidden)
         }
-        OperationName::RetentionSet | OperationName::RetentionGet => {
-            (Request::of("viewer", json!({})), Code::Forbidden)
-        }
+        OperationName::RetentionSet
+        | OperationName::RetentionGet
+        | OperationName::EventList
+        | OperationName::BackupRequire => (Request::of("viewer", json!({})), Code::Forbidden),
         OperationName::ErasurePreview | OperationName::ErasureRequest => (
             Request::of("admin", json!({ "targets": ["everything"] })),
             Code::InvalidInput,
@@ -318,7 +319,7 @@ pub fn refused(shown: &Shown, operation: OperationName) -> (Request, Code) {
             let request = Request::of("reporter", json!({ "limit": 500 }));
             (request.typed(&["schedule", "list"]), Code::Forbidden)
         }
-        OperationName::EventList => (Request::of("viewer", json!({})), Code::Forbidden),
+
         OperationName::EvidenceCheckpoint | OperationName::HealthGet => {
             (Request::of("reporter", json!({})), Code::Forbidden)
         }

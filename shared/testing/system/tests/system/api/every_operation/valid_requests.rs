@@ -225,6 +225,9 @@ pub async fn valid(
             // The operator's file has no such destination, which is a valid result and not an error.
             Request::of("admin", json!({ "destination": "nobody" }))
         }
+        OperationName::BackupRequire => {
+            Request::of("admin", json!({})).typed(&["backup", "--require"])
+        }
         OperationName::RetentionSet => {
             Request::of("admin", json!({ "keepMs": 86_400_000 })).typed(&["retention", "set", "1d"])
         }

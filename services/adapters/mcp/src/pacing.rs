@@ -1,0 +1,44 @@
+//! Keeps a burst of calls within the API's limits for one principal, so that the calls wait instead of being rejected.
+
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, Mutex, PoisonError, Weak},
+};
+
+use client::api::Api;
+use contracts::ids::{PrincipalId, WorkspaceId};
+use tokio::sync::Semaphore;
+
+/// Half of the concurrent requests that each service allows a principal, which can have other clients.
+const REQUESTS_MAX: usize = 64;
+
+/// The open feeds that the API allows a principal.
+const FEEDS_MAX: usize = 64;
+
+#[derive(Default)]
+pub struct Pacing(Mutex<BTreeMap<(WorkspaceId, PrincipalId), Weak<Allowance>>>);
+
+/// What one principal's calls in this process may have open at once.
+pub struct Allowance {
+    pub submissions: Semaphore,
+    pub queries: Semaphore,
+    pub feeds: Arc<Semaphore>,
+}
+
+impl Pacing {
+    pub fn of(&self, api: &Api) -> Arc<Allowance> {
+        let mut known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let key = (api.workspace.clone(), api.principal.clone());
+        if let Some(allowance) = known.get(&key).and_then(Weak::upgrade) {
+            return allowance;
+        }
+        known.retain(|_, it| it.strong_count() > 0);
+        let allowance = Arc::new(Allowance {
+            submissions: Semaphore::new(REQUESTS_MAX),
+            queries: Semaphore::new(REQUESTS_MAX),
+            feeds: Arc::new(Semaphore::new(FEEDS_MAX)),
+        });
+        known.insert(key, Arc::downgrade(&allowance));
+        allowance
+    }
+}

@@ -1,0 +1,110 @@
+//! Has a bridge keep the session of a call that waits for approval, and learns which session that is.
+
+use std::time::Duration;
+
+use compiler::skills::EntryPoint;
+use contracts::{
+    canonical::Digest,
+    events::executor::StepBlocked,
+    ids::{Fingerprint, StepId},
+    requester::{SESSION_TOKEN, SessionReply, SessionRequest},
+};
+use domain::{
+    catalogue::Catalogue,
+    execution::{ExecutionState, Step},
+};
+use host::process::Host;
+use journal::request::{Request, RequestError, skill_subject};
+use serde_json::json;
+
+/// A bridge responds from its memory.
+const TIMEOUT: Duration = Duration::from_secs(2);
+
+/// How long a session outlasts the approval request, because a call that is approved at the last moment can still be queued.
+const MARGIN_MS: u64 = 60 * 60 * 1000;
+
+pub(super) fn may_have_session(
+    known: &ExecutionState,
+    step: &StepId,
+    catalogue: &Catalogue,
+) -> bool {
+    bridge_subject(known, step, catalogue, SESSION_TOKEN).is_some()
+}
+
+/// Returns the session that the votes on `blocked` cover.
+pub(super) async fn keep(
+    host: &Host,
+    known: &ExecutionState,
+    blocked: &StepBlocked,
+    catalogue: &Catalogue,
+) -> Option<Fingerprint> {
+    let keep_ms = blocked.expires_at.since_ms(blocked.blocked_at) + MARGIN_MS;
+    let request = request(known, blocked, keep_ms, catalogue)?;
+    let reply = match host.journal.request(request).await {
+        Ok(reply) => serde_json::from_slice::<SessionReply>(&reply.payload).ok(),
+        // No bridge is running, or it is from a release that keeps no sessions.
+        Err(RequestError::NoResponders { .. }) => return None,
+        Err(_) => None,
+    };
+    // No session has this ID, so approvers are asked again once the bridge responds.
+    let unknown = || Fingerprint::of(Digest::of(blocked.block_id.to_string().as_bytes()));
+    reply.map_or_else(|| Some(unknown()), |it| it.session)
+}
+
+/// Lets the bridges close the sessions that they have kept for a finished execution. If this fails, they do so later.
+pub(super) async fn release(host: &Host, known: &ExecutionState) {
+    if !known.is_finished() {
+        return;
+    }
+    let steps = known.steps().into_iter().flat_map(|it| it.values());
+    let bound = steps
+        .flat_map(Step::approval_requests)
+        .filter(|it| it.opened.session.is_some());
+    let requests =
+        bound.filter_map(|it| request(known, &it.opened, 0, &host.catalogue.unconfirmed()));
+    let requests: Vec<_> = requests.collect();
+    futures::future::join_all(requests.into_iter().map(|it| host.journal.request(it))).await;
+}
+
+/// Returns the subject of a request to the bridge of a step, if the step calls an MCP server.
+pub(super) fn bridge_subject(
+    known: &ExecutionState,
+    step: &StepId,
+    catalogue: &Catalogue,
+    token: &str,
+) -> Option<String> {
+    let step = known.effective(step)?.planned;
+    let (skill, action) = catalogue.action(&known.workspace, &step.uses, &step.action)?;
+    let EntryPoint::Nats(name) = &skill.entry_point else {
+        return None;
+    };
+    let calls = skill_subject(&known.workspace, name);
+    action.mcp.is_some().then(|| format!("{calls}.{token}"))
+}
+
+fn request(
+    known: &ExecutionState,
+    blocked: &StepBlocked,
+    keep_ms: u64,
+    catalogue: &Catalogue,
+) -> Option<Request> {
+    let id = &blocked.step_id;
+    let pin = &known.effective(id)?.planned.uses;
+    let body = SessionRequest {
+        skill: pin.key.clone(),
+        version: pin.version.clone(),
+        requester: known.requester_with(
+            blocked.item.as_ref().unwrap_or(id),
+            blocked.connection.as_ref(),
+        ),
+        execution_id: known.id,
+        keep_ms,
+    };
+    Some(Request {
+        subject: bridge_subject(known, id, catalogue, SESSION_TOKEN)?,
+        headers: Vec::new(),
+        payload: json!(body).to_string().into(),
+        timeout: TIMEOUT,
+        dedicated_connection: false,
+    })
+}

@@ -1,0 +1,42 @@
+//! An approval covers the session in which the call was requested. An MCP server can keep state there, such as a selected
+//! database, so the same inputs can mean something else in another one.
+
+use contracts::{ids::Fingerprint, plan::PlanStep, step_error::StepError};
+
+use super::permission::{Permission, approval_rule};
+use crate::execution::{state::Run, step::Step};
+
+const LOST: &str = "the tool's server has lost the session for which this call was approved: whatever earlier calls \
+                    selected in it, such as a database or a directory, is reset";
+
+/// Returns the session of the latest approval request that a step can rely on.
+pub(super) fn approved_session<'a>(run: &'a Run, step: &PlanStep) -> Option<&'a Fingerprint> {
+    run.approval_requests(step).next()?.opened.session.as_ref()
+}
+
+/// Turns a granted permission into a request for approval if the bridge no longer has the approved session.
+pub(super) fn bind_session(
+    permission: Permission,
+    run: &Run,
+    (step, state): (&PlanStep, &Step),
+) -> Permission {
+    let is_lost = lost_session(state).is_some_and(|it| Some(it) == approved_session(run, step));
+    if !is_lost || !matches!(permission, Permission::Granted) {
+        return permission;
+    }
+    let Some(verdict) = run.verdict(&step.id) else {
+        unreachable!("a permission rests on a verdict");
+    };
+    Permission::NeedsApproval {
+        rule: approval_rule(state, verdict),
+        reason: LOST.to_owned(),
+    }
+}
+
+fn lost_session(state: &Step) -> Option<&Fingerprint> {
+    let failure = state.failure.as_ref()?;
+    if failure.attempt != state.attempts || failure.error_code != StepError::SessionLost.as_str() {
+        return None;
+    }
+    state.session.as_ref()
+}

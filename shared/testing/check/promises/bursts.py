@@ -1,0 +1,66 @@
+"""Many calls at once, to the server that the promises use."""
+
+import asyncio
+import contextlib
+import threading
+from collections import Counter
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from typing import Any
+
+from deployments import Deployment
+from harness import expect
+from routes import Mcp, McpOverStdio, McpWithToken, Request, execution_of, numbers
+
+PERSON = "flo"
+CALLS = 1000
+# The size of the bursts that follow each other while the promises are checked.
+BACKGROUND_CALLS = 200
+WAIT_S = 30
+
+
+async def result_of(client: Any, request: Request) -> str:
+    result = await request.call_tool(client)
+    while execution_of(result).get("status") == "pending":
+        result = await client.call_tool("wait_for_result", {"executionId": execution_of(result)["id"]})
+    return str(result.content[0].text)
+
+
+def send_burst(route: Mcp, count: int) -> dict[Request, str]:
+    """Returns the text of each call's result."""
+    requests = [Request(PERSON, f"{route.site.root}/data/burst/file-{next(numbers)}.txt", "tag") for _ in range(count)]
+
+    async def send() -> list[str]:
+        async with route.connect(PERSON, WAIT_S) as client:
+            return await asyncio.gather(*(result_of(client, it) for it in requests))
+
+    return dict(zip(requests, asyncio.run(send()), strict=True))
+
+
+def each_call_runs_once(site: Deployment) -> None:
+    for route in (McpOverStdio(site), McpWithToken(site)):
+        results = send_burst(route, CALLS)
+        texts = Counter(results.values())
+        expect(texts == {"done": CALLS}, f"{type(route).__name__}: some calls failed", str(texts.most_common(5)))
+        runs = Counter(site.record.read_text().splitlines())
+        expect(all(runs[it.path] == 1 for it in results), "a call did not run exactly once")
+
+
+@contextlib.contextmanager
+def in_background(site: Deployment) -> Iterator[None]:
+    """A promise can kill the server, so these calls may fail. None may run twice."""
+    has_ended = threading.Event()
+
+    def repeat() -> None:
+        while not has_ended.is_set():
+            results = send_burst(McpWithToken(site), BACKGROUND_CALLS)
+            runs = Counter(site.record.read_text().splitlines())
+            expect(all(runs[it.path] <= 1 for it in results), "a call of a burst ran twice")
+
+    with ThreadPoolExecutor(1) as pool:
+        bursts = pool.submit(repeat)
+        try:
+            yield
+        finally:
+            has_ended.set()
+        bursts.result()

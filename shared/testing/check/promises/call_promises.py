@@ -1,0 +1,158 @@
+"""The promises about calls."""
+
+import contextlib
+import json
+import os
+import signal
+from collections.abc import Iterator
+from dataclasses import replace
+from functools import partial
+from pathlib import Path
+
+from deployments import WORKSPACE, until
+from office_project import Json
+from routes import Request
+from table import ENDED, SETTLED, Call, Case, Table
+
+
+def nothing_after_a_stop(table: Table) -> None:
+    """Approved calls wait for a busy server, or for their caller. Each person's calls are stopped in another way."""
+    site = table.site
+    calls = table.check(*(Case(it, "data/reports", "assist") for it in ("ann", "bob", "rita")))
+    cancelled, held, revoked = ([it for it in calls if it.case.person == name] for name in ("ann", "bob", "rita"))
+    with busy_server(table):
+        for call in calls:
+            table.vote(call)
+        site.run("controlplane", "execution", "cancel", "--yes", "--owner", "ann")
+        report = site.command("hold", "place", "--actor", "bob")["executions"]
+        compare_report(table, held, report)
+        compare_report(table, revoked, site.revoke("rita")["executions"])
+    for call in cancelled:
+        until(partial(table.step, call, ENDED), f"{call} to end")
+    for call in held:
+        table.resume(call)
+    for call in (it for it in held + revoked if not table.routes[it.route].runs_tool):
+        until(partial(is_held, table, call), f"{call} to be held")
+    for call in calls:
+        table.compare(call, "whether it ran after the stop", table.has_run(call), False)
+
+    site.run("controlplane", "hold", "lift", "--actor", "bob")
+    for call in held:
+        run_approved(table, call)
+        table.compare(call, "the number of runs after the hold", table.runs(call), 1)
+
+
+def no_repeat_without_a_person(table: Table) -> None:
+    table.exemptions = {name: it.lacks_tools for name, it in table.routes.items() if it.lacks_tools}
+    first = table.check(
+        Case("ann", "data/lost", "autonomous", tool="send"), Case("bob", "data/reports", "assist", tool="send")
+    )
+    lost = [it for it in first if it.case.person == "ann"]
+    for call in (it for it in first if it.case.person == "bob"):
+        table.vote(call, "execution.reject", reason="not this one")
+        until(partial(table.step, call, ENDED), f"{call} to end")
+
+    # The requester's own repetition gets either the earlier outcome or a new execution.
+    again = [repeat(it, "ann") for it in lost]
+    for call in again:
+        table.routes[call.route].send(call.request)
+    others = [repeat(it, "tom") for it in first]
+    table.send(others)
+    for call in again:
+        table.routes[call.route].finish(call.request)
+        call.execution = table.find(call)[-1]
+        until(partial(table.step, call, SETTLED), f"{call} to settle")
+    for call in others:
+        runs = int(call.case.verdict == "autonomous")
+        table.compare(call, "the number of runs without a person", table.runs(call), runs)
+        table.compare(call, "the status of the repetition", call.step.get("status"), "blocked")
+        if call.step.get("status") == "blocked":
+            table.vote(call)
+            run_approved(table, call)
+            table.compare(call, "the number of runs after an approval", table.runs(call), runs + 1)
+
+
+def runs_as_approved(table: Table) -> None:
+    """A server loses its session before the vote. A caller that runs the tool itself changes the path after it."""
+    site = table.site
+    draft = {"steps": [{"id": "call", "uses": "office/process"}]}
+    site.api("intent.submit", {"workspaceId": WORKSPACE, "text": "Find the server", "draft": draft}, "ann")
+    process = site.root / "process"
+    until(lambda: process.exists() and process.read_text(), "the server to report its process")
+    calls = table.check(Case("bob", "data/reports", "assist"))
+    os.kill(int(process.read_text()), signal.SIGKILL)
+    for call in calls:
+        table.vote(call)
+        if table.routes[call.route].runs_tool:
+            table.routes[call.route].send(replace(call.request, path=f"{call.request.path}.old"))
+        else:
+            call.step = until(partial(next_request, table, call), f"{call} to be decided")
+        table.compare(call, "whether it ran in another session or with other inputs", table.has_run(call), False)
+    for call in (it for it in calls if not table.has_run(it)):
+        if not table.routes[call.route].runs_tool:
+            table.vote(call)
+        run_approved(table, call)
+        table.compare(call, "the number of runs as approved", table.runs(call), 1)
+
+
+def one_outcome(table: Table) -> None:
+    # The outcome in the log and the console, the status of an MCP reply, and whether the effect happened.
+    expected = {
+        Case("ann", "data/drafts", "autonomous"): ("done", "completed", True),
+        Case("ann", "data/broken", "autonomous", tool="tag"): ("failed", "failed", False),
+        Case("ann", "data/lost", "autonomous", tool="send"): ("unknown", "unknown", True),
+        Case("ann", "data/payroll", "blocked"): ("denied", "denied", False),
+    }
+    calls = table.prepare(*expected)
+    table.send(calls)
+    for call in calls:
+        outcome, status, has_run = expected[call.case]
+        table.compare(call, "whether it ran", table.has_run(call), has_run)
+        table.compare(call, "the status in the reply", call.reply or status, status)
+        # The line of an item precedes that of its batch.
+        logged = json.loads(table.site.run("controlplane", "--json", "log", call.execution).splitlines()[0])
+        table.compare(call, "the outcome in `log`", logged["outcome"], outcome)
+        listed = table.site.api("execution.list", {"executionId": call.execution, "includeSummaries": True})
+        table.compare(call, "the outcome in the console's list", listed["items"][0]["summary"]["outcome"], outcome)
+
+
+@contextlib.contextmanager
+def busy_server(table: Table) -> Iterator[None]:
+    """The server runs one write at a time, and this one waits for a pipe."""
+    request = Request("tom", table.new_path("data/pipes"), "tag")
+    os.mkfifo(request.path)
+    table.site.api("intent.submit", {"workspaceId": WORKSPACE} | request.intent(), request.person)
+    with Path(request.path).open("w"):
+        yield
+
+
+def compare_report(table: Table, calls: list[Call], report: Json) -> None:
+    for call in calls:
+        table.compare(call, "whether it is reported as stopped", call.execution in report["stopped"], True)
+
+
+def is_held(table: Table, call: Call) -> bool:
+    held = table.site.api("execution.list", {"executionId": call.execution, "waitingFor": "hold"})["items"]
+    return bool(held) or table.has_run(call)
+
+
+def repeat(call: Call, person: str) -> Call:
+    return Call(call.route, call.case, Request(person, call.request.path, call.request.tool))
+
+
+def run_approved(table: Table, call: Call) -> None:
+    def has_ended() -> bool:
+        if table.step(call, ENDED):
+            return True
+        table.resume(call)
+        return False
+
+    until(has_ended, f"{call} to end")
+
+
+def next_request(table: Table, call: Call) -> Json | None:
+    """Returns the call's step once it has ended, or has a new approval request."""
+    step = table.step(call, ("blocked",))
+    if step and step.get("approval", {}).get("blockId") != call.step["approval"]["blockId"]:
+        return step
+    return table.step(call, ENDED)

@@ -1,0 +1,151 @@
+//! Calls wait for a busy MCP server before their steps start.
+
+use std::{fs, process::Command};
+
+use serde_json::{Value, json};
+use testkit::{time::poll, user_client::UserClient};
+
+use super::Shop;
+use crate::{
+    cli::assert_contains,
+    world::{World, kill9},
+};
+
+/// A local server that is running a slow write.
+struct BusyServer {
+    world: World,
+    shop: Shop,
+}
+
+impl BusyServer {
+    async fn start(settings: Value) -> Self {
+        let shop = Shop::new("");
+        let path = |name| shop.files.path().join(name);
+        fs::write(path("gated.py"), include_str!("gated.py")).unwrap();
+        assert!(
+            Command::new("mkfifo")
+                .arg(path("gate"))
+                .status()
+                .unwrap()
+                .success()
+        );
+        let mut tool = settings;
+        tool["command"] = json!(["python3", path("gated.py"), path("notes"), path("gate")]);
+        let file = json!({ "tools": { "shop": tool }, "rules": [{ "allow": "shop/order" }] });
+        fs::write(shop.file(), file.to_string()).unwrap();
+        let server = Self {
+            world: shop.up().await,
+            shop,
+        };
+        server.submit("desktop-agent", "slow");
+        poll("the slow write runs", async || server.notes() == "slow ").await;
+        server
+    }
+
+    fn submit(&self, user: &str, note: &str) -> String {
+        let draft =
+            json!({ "steps": [{ "id": "call", "uses": "shop/order", "with": { "note": note } }] });
+        self.world
+            .submit(&["Call", "--as", user, "--draft", &draft.to_string()])
+    }
+
+    async fn enqueue(&self, user: &str, note: &str) -> String {
+        let id = self.submit(user, note);
+        poll("the call is queued", async || {
+            let explained = self.world.type_in(&["execution", "explain", &id, "--json"]);
+            explained.out.contains("its turn at the MCP server")
+        })
+        .await;
+        id
+    }
+
+    fn release(&self) {
+        fs::write(self.shop.files.path().join("gate"), "\n").unwrap();
+    }
+
+    fn notes(&self) -> String {
+        fs::read_to_string(self.shop.files.path().join("notes")).unwrap_or_default()
+    }
+}
+
+#[tokio::test]
+async fn requesters_take_turns_and_a_cancelled_call_is_never_sent() {
+    let server = BusyServer::start(json!({})).await;
+    let world = &server.world;
+    let cancelled = server.enqueue("desktop-agent", "cancelled").await;
+    server.enqueue("desktop-agent", "second").await;
+    let last = server.enqueue("desktop-agent", "third").await;
+    server.enqueue("submitter", "other").await;
+
+    let report = world.ask(&["execution", "cancel", &cancelled]);
+    assert_eq!(report["executions"]["stopped"], json!([cancelled]));
+    server.release();
+    world.watch(&last).exits(0);
+    assert_eq!(server.notes(), "slow other second third ");
+    let record = world.ask(&["execution", "get", &last]);
+    assert_eq!(record["execution"]["steps"][0]["attempts"], 1, "{record}");
+    world.replays_without_differences();
+}
+
+#[tokio::test]
+async fn a_hold_stops_a_queued_call() {
+    let server = BusyServer::start(json!({})).await;
+    let world = &server.world;
+    let held = server.enqueue("desktop-agent", "held").await;
+    let report = world.ask(&["hold", "place", "--all"]);
+    assert_eq!(report["executions"]["stopped"], json!([held]));
+    server.release();
+    poll("the call is held", async || {
+        let events = world.type_in(&["trace", "get", &held, "--json"]);
+        events.out.contains("execution.held")
+    })
+    .await;
+    assert_eq!(server.notes(), "slow ");
+
+    world.ask(&["hold", "lift", "--all"]);
+    world.watch(&held).exits(0);
+    assert_eq!(server.notes(), "slow held ");
+    world.replays_without_differences();
+}
+
+#[tokio::test]
+async fn the_project_file_can_let_writes_overlap() {
+    let server = BusyServer::start(json!({ "parallelWrites": true })).await;
+    let other = server.submit("submitter", "other");
+    server.world.watch(&other).exits(0);
+    assert_contains(&server.notes(), "other");
+    server.release();
+}
+
+#[tokio::test]
+async fn a_call_ends_as_unknown_soon_after_its_runner_is_killed() {
+    let server = BusyServer::start(json!({})).await;
+    let world = &server.world;
+    let (url, password) = (
+        world.context_field("/natsUrl"),
+        world.file("secrets/worker.password"),
+    );
+    let client = UserClient::connect(&url, "worker", password.trim(), "_INBOX_worker").await;
+    let mut probes = client.listen("cp.skill.demo.*.running").await;
+    // The runner has confirmed the call once a second probe follows.
+    for _ in 0..2 {
+        probes.recv().await.unwrap();
+    }
+    let is_runner = |pid: &i32| {
+        fs::read_to_string(format!("/proc/{pid}/cmdline")).is_ok_and(|it| it.contains("\0runner\0"))
+    };
+    kill9(
+        world
+            .processes()
+            .into_iter()
+            .map(|it| it.0)
+            .find(is_runner)
+            .unwrap(),
+    );
+
+    let listed = world.ask(&["execution", "list"]);
+    let id = listed["items"][0]["executionId"].as_str().unwrap();
+    world.wait_until(id, "execution.failed").await;
+    assert_eq!(world.ask(&["log", id])["outcome"], "unknown");
+    assert_eq!(server.notes(), "slow ");
+}

@@ -1,0 +1,108 @@
+//! Repeated calls without a task. The promises suite checks the other routes.
+
+use std::fs;
+
+use axum::{Router, http::StatusCode, routing::any};
+use serde_json::{Value, json};
+use testkit::time::poll;
+
+use super::{Shop, call, requested_edit};
+use crate::{
+    cli::assert_contains,
+    mock::ThreadServer,
+    support::agent::{Agent, assert_status, id, pending},
+    world::World,
+};
+
+fn execution(entry: &Value) -> &str {
+    entry["executionId"].as_str().unwrap()
+}
+
+#[tokio::test]
+async fn an_unknown_outcome_guards_its_effect_until_it_is_resolved_as_not_done() {
+    let failing = Router::new().fallback(any(async || StatusCode::INTERNAL_SERVER_ERROR));
+    let failing = ThreadServer::start(failing);
+    let shop = Shop::new("");
+    let tools = shop.tools();
+    let tools = tools.replace(&shop.url(), &format!("http://{}", failing.address));
+    fs::write(shop.file(), tools + "rules: [{ allow: shop/order }]").unwrap();
+    let mut world = shop.up().await;
+    let first = call(&world, "order", "a").await;
+    assert_eq!(first["outcome"], "unknown");
+
+    world.stop().await;
+    world.again_with(&["--project", &shop.file()]).await;
+    let repeated = call(&world, "order", "a").await;
+    assert_eq!(repeated["outcome"], "waiting");
+    assert_contains(&repeated.to_string(), execution(&first));
+    assert_eq!(call(&world, "order", "b").await["outcome"], "unknown");
+
+    world.ask(&["execution", "cancel", execution(&repeated)]);
+    let resolve = ["execution", "resolve", execution(&first), "call"];
+    let options = ["--not-done", "--no-resume", "--reason", "no such order"];
+    world.ask(&[&resolve[..], &options].concat());
+    assert_eq!(call(&world, "order", "a").await["outcome"], "unknown");
+    world.replays_without_differences();
+}
+
+async fn agent(world: &World) -> Agent {
+    let url = format!("{}/mcp?wait=0", world.context_field("/url"));
+    Agent::connect(url, world.context_field("/identities/submitter/token")).await
+}
+
+#[tokio::test]
+async fn a_repeated_call_replaces_a_request_that_the_current_rules_do_not_require() {
+    let shop = Shop::new("rules: [{ ask: shop/order }]");
+    let world = shop.up().await;
+    let agent = agent(&world).await;
+    let order = async || agent.call("shop__order", json!({ "note": "a" })).await;
+    let waiting = pending(&order().await);
+    agent.wait_until_blocked(&waiting).await;
+    assert_eq!(id(&order().await), waiting);
+
+    shop.write("rules: [{ allow: shop/order }]");
+    world.ask(&["approve", &requested_edit(&world).await, "--yes"]);
+    world.process().line("the edit is applied").await;
+    let repeated = order().await;
+    assert_ne!(id(&repeated), waiting);
+    assert_status(&repeated, "completed");
+    poll("the earlier request ends", async || {
+        world.ask(&["log", &waiting])["outcome"] == "cancelled"
+    })
+    .await;
+    assert_eq!(shop.calls(), ["/order"]);
+    world.replays_without_differences();
+}
+
+#[tokio::test]
+async fn a_dropped_item_guards_only_its_own_effect() {
+    let shop = Shop::new("rules: [{ allow: shop/order }]");
+    let world = shop.up().await;
+    let step = json!({
+        "id": "call", "uses": "shop/order", "forEach": ["a", "b"], "maxItems": 2, "with": { "note": { "$item": "" } },
+    });
+    let batch = world
+        .submit_blocked("Order", &json!({ "steps": [step] }).to_string())
+        .await;
+    world.ask(&[
+        "execution",
+        "reject",
+        &batch,
+        "call-0",
+        "--reason",
+        "not this one",
+        "--yes",
+    ]);
+    poll("the other item is approved", async || {
+        world
+            .type_in(&["execution", "approve", &batch, "--yes"])
+            .code
+            == 0
+    })
+    .await;
+    world.watch(&batch).exits(0);
+
+    assert_eq!(call(&world, "order", "a").await["outcome"], "waiting");
+    assert_eq!(call(&world, "order", "b").await["outcome"], "done");
+    world.replays_without_differences();
+}
