@@ -19,14 +19,14 @@ const REJECTIONS_PER_READ: usize = 256;
 pub struct Plan {
     pub outcome: Outcome,
     pub(super) scan: Scan,
-    pub(super) workspaces: BTreeMap<WorkspaceId, Changes>,
+    pub workspaces: BTreeMap<WorkspaceId, Changes>,
     /// What online erasures have made unreadable, but not deleted yet.
     pub(super) hidden: Hidden,
     pub(super) now: Timestamp,
 }
 
 /// What is erased in one workspace.
-pub(super) struct Changes {
+pub struct Changes {
     /// The event that the records follow.
     pub head: Option<Head>,
     pub batches: Vec<Batch>,

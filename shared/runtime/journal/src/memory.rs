@@ -22,8 +22,8 @@ use contracts::{
 };
 use tokio::sync::Notify;
 
-pub use self::state::PendingTriggers;
 use self::state::State;
+pub use self::state::{PendingTriggers, restored::SavedQueues};
 use crate::{
     Aggregates, Connection, Messaging, Objects, Streams, Timers, Unavailable,
     append::{AppendError, claim_check_digest, is_identical},
@@ -301,6 +301,10 @@ impl Aggregates for MemoryJournal {
         if state.failing_appends > 0 {
             state.failing_appends -= 1;
             return Err(unavailable_error(&subject, "injected failure"));
+        }
+        if envelope.subject.version > 1 && state.hidden.tombstone(&subject).is_some() {
+            // The writer reloads the history, and finds it erased.
+            return Err(AppendError::Conflict { subject });
         }
         let prefix = envelope.subject.aggregate.prefix();
         let guard = match envelope.subject.version {

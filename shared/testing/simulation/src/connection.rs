@@ -116,6 +116,18 @@ impl Connection for FaultyJournal {
         !self.link.network.is_in_outage()
     }
 
+    async fn has_external_backup(&self) -> bool {
+        self.link.network.backup.get().is_some()
+    }
+
+    async fn await_backup(&self, limit: std::time::Duration) -> Option<bool> {
+        let backup = self.link.network.backup.get()?;
+        let number = self.link.transmit_call(CallKind::Other).await;
+        let is_backed_up = backup.wait(limit).await;
+        self.link.transmit_response(CallKind::Other, number).await;
+        Some(is_backed_up)
+    }
+
     /// Adds no latency, because the simulation never has an excessive backlog.
     async fn backlog(&self) -> Result<u64, Unavailable> {
         self.memory.backlog().await

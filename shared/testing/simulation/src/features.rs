@@ -142,7 +142,7 @@ impl FeatureUsage {
                 );
             }
             Event::Paused(_) => add(Feature::Pause, true),
-            Event::StepQueued(_) => add(Feature::ConcurrencyLimit, true),
+            Event::StepQueued(it) => add(Feature::ConcurrencyLimit, !it.limit.is_backup()),
             Event::VoteLapsed(_) => add(Feature::LapsedVote, true),
             Event::RetryRequested(_) => add(Feature::Retry, true),
             Event::CancelRequested(_) => add(Feature::Cancellation, true),

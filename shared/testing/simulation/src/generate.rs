@@ -9,6 +9,7 @@
 //! * [`concurrency`]: concurrency limits
 //! * [`processes`]: batches and control flow
 //! * [`erasure`]: erasure requests, retention and legal holds
+//! * [`restores`]: storage outages, and the loss of the machine
 //! * [`tasks`]: declared steps and standing approvals
 
 mod authority;
@@ -19,6 +20,7 @@ mod faults;
 mod principals;
 mod processes;
 mod rare;
+mod restores;
 mod schedules;
 mod tasks;
 
@@ -162,6 +164,11 @@ pub fn script(seed: u64) -> Script {
         ));
     }
     actions.extend(erasure::erasures(&actions, &mut rng_for("erasure")));
+    actions.extend(erasure::online_runs(
+        &actions,
+        &mut rng_for("online erasure"),
+    ));
+    actions.extend(restores::restore(&actions, &mut rng_for("restore")));
     actions.sort_by_key(|timed| timed.when);
     with_environment(seed, actions, &mut rng)
 }

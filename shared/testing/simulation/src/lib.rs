@@ -10,12 +10,13 @@
 //!
 //! * [`script`], [`generate`], [`rng`]: the actions to run, generated from a seed or read from a file
 //! * [`world`], [`processes`], [`users`], [`workers`], [`shop`]: the participants
-//! * [`connection`], [`network`]: the simulated network, process faults and time
+//! * [`connection`], [`network`], [`backup`]: the simulated network, process faults, time and storage
 //! * [`audit`], [`read_model`], [`observer`]: the invariants, and the observations that they are checked against
 //! * [`oracle`]: the guarantees for effects; [`features`]: the features that each execution combined
 //! * [`run`], [`shrink`], [`coverage`], [`transcript`]: running many simulations and reporting the results
 
 pub mod audit;
+pub mod backup;
 pub mod connection;
 pub mod coverage;
 pub mod features;

@@ -17,6 +17,7 @@ use contracts::{
 use tokio::time::{Duration, Instant};
 
 use crate::{
+    backup::Backup,
     lock,
     rng::SeededRng,
     script::{self, Instance, Script},
@@ -45,6 +46,8 @@ const CALLS_MAX: u64 = 20_000;
 
 pub struct Network {
     pub seed: u64,
+    /// Set only if the script has a storage outage or a restore.
+    pub backup: OnceLock<Backup>,
     latency_profile: script::LatencyProfile,
     start_time: Timestamp,
     started: Instant,
@@ -74,6 +77,7 @@ impl Network {
         let now = Instant::now();
         Self {
             seed: script.seed,
+            backup: OnceLock::new(),
             latency_profile: script.latency,
             start_time: beginning,
             started: now,
@@ -144,6 +148,9 @@ impl Network {
     }
 
     pub fn stop_faults(&self) {
+        if let Some(backup) = self.backup.get() {
+            backup.end_outage();
+        }
         let mut conditions = self.conditions();
         conditions.full_until = Instant::now();
         conditions.zero_latency = true;

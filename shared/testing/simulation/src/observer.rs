@@ -191,6 +191,25 @@ impl Observer {
         }
     }
 
+    /// From now on, only the oracle's guarantees for a restore are checked.
+    pub fn on_restored(&self) {
+        let mut observations = self.records();
+        observations.auditor.stop();
+        observations.oracle.restores.record_restore();
+        for submission in observations.submissions.values_mut() {
+            submission.accepted_other_body = None;
+        }
+    }
+
+    pub fn is_restored(&self) -> bool {
+        self.records().oracle.restores.has_happened()
+    }
+
+    /// Returns every execution that has ever been in the log.
+    pub fn stored_ids(&self) -> BTreeSet<ExecutionId> {
+        self.records().seen_events.iter().map(|it| it.0).collect()
+    }
+
     /// Checks a request that reached a worker. `at` is the time at which it was sent.
     pub fn on_dispatched(&self, at: Timestamp, dispatch: &Dispatch<'_>) {
         let (step, attempt) = (dispatch.step, dispatch.attempt);

@@ -5,6 +5,7 @@
 //! performed. A request counts from the moment it is sent, because its response may be lost. The oracle may
 //! therefore miss a violation, but never reports a false one.
 
+mod restores;
 mod stops;
 mod updates;
 
@@ -13,7 +14,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use contracts::{canonical::Digest, ids::ExecutionId, time::Timestamp};
 use serde_json::Value;
 
-use self::{stops::Stops, updates::Updates};
+use self::{restores::Restores, stops::Stops, updates::Updates};
 use crate::{
     audit::{Check, Dispatch, Rule, ensure},
     script::{Bundle, Person},
@@ -51,6 +52,7 @@ pub enum Request {
 
 #[derive(Default)]
 pub struct Oracle {
+    pub restores: Restores,
     pub stops: Stops,
     pub updates: Updates,
     /// The executions that were submitted without a plan, so that only Pat can have drafted it.
@@ -132,12 +134,19 @@ impl Oracle {
 
     /// Checks a call that a worker received.
     pub fn check_call(&self, sent: Timestamp, call: &Dispatch<'_>) -> Check {
+        if self.restores.has_happened() {
+            return self.restores.check_call(call);
+        }
         let requester = self.requesters.get(&call.execution).copied();
         self.stops.check_call(sent, call, requester)
     }
 
     /// Records an effect, and checks every guarantee that it could violate.
     pub fn record_effect(&mut self, effect: &Effect) -> Check {
+        if self.restores.has_happened() {
+            return Ok(());
+        }
+        self.restores.record_effect(effect);
         self.effects.push(effect.clone());
         self.check_approval(effect)?;
         self.check_drafter(effect)?;

@@ -240,6 +240,12 @@ pub enum Fault {
     Jump { ms: u64 },
     /// Kills all processes, erases the data that is due, and starts them again.
     Erase,
+    /// Erases the data that is due while the processes run.
+    EraseOnline,
+    /// The backup cannot be written.
+    StorageOutage { ms: u64 },
+    /// The machine is lost, and the backup is restored after this time. Later actions are not performed.
+    Restore { ms: u64 },
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -423,7 +429,7 @@ pub enum HoldTarget {
 
 impl Action {
     /// The keyword that starts each action in a script's text form.
-    pub const VERBS: [&str; 48] = [
+    pub const VERBS: [&str; 51] = [
         "submit",
         "repeat",
         "offer-draft",
@@ -472,6 +478,9 @@ impl Action {
         "erasure",
         "retain",
         "erase-due",
+        "erase-online",
+        "storage-outage",
+        "restore",
     ];
 }
 

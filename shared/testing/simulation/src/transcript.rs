@@ -30,6 +30,9 @@ pub fn describe_fault(fault: Fault) -> String {
             format!("{process} will pause for {duration} before its next append")
         }
         Fault::Erase => "all processes stop for an erasure run".to_owned(),
+        Fault::EraseOnline => "the data that is due is erased online".to_owned(),
+        Fault::StorageOutage { ms } => format!("the backup fails for {}", seconds(ms)),
+        Fault::Restore { ms } => format!("the machine is lost, and restored after {}", seconds(ms)),
         Fault::Restart { process } => format!("{process} is restarted"),
         Fault::StepClock { process, ms } => {
             let direction = if ms < 0 { "back" } else { "forward" };
@@ -214,6 +217,7 @@ fn describe_payload(event: &Event) -> String {
         Event::ErasureRequested(e) => by(&e.by, "requests an erasure"),
         Event::ErasureCancelled(e) => by(&e.by, "cancels an erasure"),
         Event::RetentionChanged(e) => by(&e.by, "changes retention"),
+        Event::BackupWaitSet(e) => by(&e.by, "sets the wait for the backup"),
         Event::WorkspaceCreated(e) => by(&e.by, "creates the workspace"),
         Event::NoticesSet(e) => by(&e.by, "configures notifications"),
         Event::NoticeTestRequested(e) => by(&e.by, format!("tests `{}`", e.destination)),
@@ -239,6 +243,7 @@ fn describe_payload(event: &Event) -> String {
         Event::StepOffered(e) => format!("`{}` is offered to its caller", e.step_id),
         Event::StepClaimed(e) => by(&e.by, format!("claims `{}`", e.step_id)),
         Event::SlotsUpdated(e) => describe_slots(e),
+        Event::RepeatsUpdated(e) => format!("{} calls guard an effect", e.calls.len()),
         Event::TaskOpened(e) => by(&e.by, format!("opens the task for {}", e.agent_id)),
         Event::TaskContinued(e) => by(&e.by, "adds a request"),
         Event::SubtaskOpened(e) => by(&e.by, format!("opens subtask {}", e.number)),

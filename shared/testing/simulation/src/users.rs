@@ -26,6 +26,7 @@ use axum::{
 use contracts::{
     canonical::Digest,
     ids::{BlockId, ExecutionId, RunId, StepId, TaskId},
+    operations::WARNING_HEADER,
     plan::Mode,
     subject::AggregateId,
 };
@@ -35,7 +36,7 @@ use domain::{
 };
 use host::aggregate;
 use journal::memory::MemoryJournal;
-use serde::de::DeserializeOwned;
+use serde::{Deserialize as _, de::DeserializeOwned};
 use serde_json::{Map, Value, json};
 use tokio::time::{Duration, sleep, timeout};
 use tower::ServiceExt as _;
@@ -95,6 +96,7 @@ struct Target {
 /// The response to a request.
 struct Response {
     status: StatusCode,
+    has_warning: bool,
     body: Value,
 }
 
@@ -138,14 +140,14 @@ impl SimulatedUsers {
         if let Some(key) = key {
             request = request.header("idempotency-key", key);
         }
-        let body = serde_json::to_vec(body).ok()?;
-        let request = request.body(Body::from(body)).ok()?;
+        let request = request.body(Body::from(body.to_string())).ok()?;
         let exchange = async {
             let response = routes.oneshot(request).await.ok()?;
             let (parts, body) = response.into_parts();
             let bytes = axum::body::to_bytes(body, RESPONSE_BYTES_MAX).await.ok()?;
             Some(Response {
                 status: parts.status,
+                has_warning: parts.headers.contains_key(WARNING_HEADER),
                 body: serde_json::from_slice(&bytes).unwrap_or(Value::Null),
             })
         };
@@ -188,6 +190,11 @@ impl SimulatedUsers {
         body: Value,
     ) -> Option<Response> {
         let path = operation.split(' ').next().unwrap_or(operation);
+        let run = body.get("runId").and_then(|it| RunId::deserialize(it).ok());
+        if let Some(run) = run.filter(|_run| path == "execution.retry") {
+            self.observer
+                .with_oracle(|it| it.restores.record_retry_request(run.execution));
+        }
         let token = self.token_of(by)?;
         let reply = self.call_with_retries(&token, via, path, &body, None).await;
         let code = response_code(reply.as_ref());
@@ -416,7 +423,11 @@ impl SimulatedUsers {
 
     async fn cancel(&self, target: Target, by: Person) -> Option<ExecutionChange> {
         let body = json!({ "executionId": target.id, "cancelledBy": by.as_str() });
-        self.command(target, by, "execution.cancel", body).await?;
+        let reply = self.command(target, by, "execution.cancel", body).await?;
+        if !reply.has_warning {
+            self.observer
+                .with_oracle(|it| it.restores.confirm_cancellation(target.id));
+        }
         Some(ExecutionChange::Cancelled)
     }
 

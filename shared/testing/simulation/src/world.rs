@@ -2,8 +2,12 @@
 //! faults until every execution has finished.
 
 mod erasure;
+mod restore;
 
-use std::sync::{Arc, LazyLock, Mutex};
+use std::{
+    cell::Cell,
+    sync::{Arc, LazyLock, Mutex},
+};
 
 use contracts::{event::EventName, position::StreamId, subject::AggregateId, time::Timestamp};
 use domain::execution::Execution;
@@ -187,22 +191,9 @@ async fn simulate(
         memory: memory.clone(),
         processes,
         observer: Arc::clone(&observer),
+        is_lost: Cell::new(false),
     };
-    world.run_script(script).await;
-    if observer.is_violation_free() {
-        world.settle(script).await;
-    }
-    if observer.is_violation_free() {
-        world.replay(evaluator).await;
-    }
-    if observer.is_violation_free()
-        && script
-            .actions
-            .iter()
-            .any(|it| it.action == Fault::Erase.into())
-    {
-        world.erase_and_continue(script, evaluator).await;
-    }
+    world.run_to_end(script, evaluator).await;
     let (mut violation, mut coverage, transcript) = observer.take_results();
     // A panic takes precedence, because the incident or the stuck execution that follows is only its symptom.
     if let Some(contained) = invariant::take_first_on_this_thread() {
@@ -230,9 +221,33 @@ struct World {
     memory: MemoryJournal,
     processes: Arc<Processes>,
     observer: Arc<Observer>,
+    /// Whether the machine has been lost, which ends the script.
+    is_lost: Cell<bool>,
 }
 
 impl World {
+    async fn run_to_end(&self, script: &Script, evaluator: &Arc<PolicyEvaluator>) {
+        let observer = &self.observer;
+        self.start_backup(script);
+        self.run_script(script).await;
+        if observer.is_violation_free() && observer.is_restored() {
+            self.review_restore(script).await;
+        }
+        if observer.is_violation_free() {
+            self.settle(script).await;
+        }
+        if observer.is_violation_free() {
+            self.replay(evaluator).await;
+        }
+        let erases = script
+            .actions
+            .iter()
+            .any(|it| it.action == Fault::Erase.into());
+        if observer.is_violation_free() && erases {
+            self.erase_and_continue(script, evaluator).await;
+        }
+    }
+
     async fn run_script(&self, script: &Script) {
         let script_finished = CancellationToken::new();
         let mut timeline = Vec::new();
@@ -277,7 +292,7 @@ impl World {
     }
 
     async fn perform_and_check(&self, action: Action) {
-        if !self.observer.is_violation_free() {
+        if self.is_lost.get() || !self.observer.is_violation_free() {
             return;
         }
         self.observer.on_action(action);
@@ -326,6 +341,9 @@ impl World {
             Fault::Redeliver(RedeliveryScope::Everything) => self.memory.redeliver_all(),
             Fault::Lag { events } => self.memory.lag(events as usize),
             Fault::Erase => self.erase_due().await,
+            Fault::EraseOnline => self.erase_online().await,
+            Fault::StorageOutage { ms } => self.fail_storage(ms),
+            Fault::Restore { ms } => self.restore(ms).await,
             Fault::Reconnect => self.memory.reconnect(),
             Fault::Jump { ms } => {
                 self.network.record_pause();
@@ -363,9 +381,10 @@ impl World {
             if !self.observer.is_violation_free() {
                 return;
             }
-            let open = self.observer.unfinished();
+            let open = self.unfinished().await;
             let is_quiet = self.memory.is_idle() && !self.observer.has_requests_in_flight();
-            let is_scheduled = self.observer.audit(|auditor, _| auditor.is_scheduled());
+            let is_scheduled = !self.observer.is_restored()
+                && self.observer.audit(|auditor, _| auditor.is_scheduled());
             if is_scheduled && (is_quiet || active_ms > DISABLE_SCHEDULES_AFTER_MS) {
                 if is_quiet {
                     self.observer.audit(Auditor::check_idle_schedules);

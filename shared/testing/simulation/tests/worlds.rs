@@ -76,6 +76,25 @@ fn the_read_model_matches_an_erased_log() {
 }
 
 #[test]
+fn the_read_model_matches_a_log_after_an_online_erasure_or_a_restore() {
+    for (verb, event) in [
+        ("erase-online", "policy.erasure.recorded"),
+        ("restore", "execution.held"),
+    ] {
+        let worlds = SimulationBatch {
+            from: 0,
+            seeds: 60,
+            threads: 2,
+            read_model_every: 1,
+            verb: Some(verb),
+        };
+        let summary = run::run(worlds, &|| {}, |_| {});
+        assert!(summary.failure.is_none(), "{:?}", summary.failure);
+        assert!(summary.coverage.events.contains_key(event), "{verb}");
+    }
+}
+
+#[test]
 fn a_seed_always_produces_the_same_history() {
     for seed in [3, 17, 4711] {
         let script = generate::script(seed);

@@ -2,6 +2,7 @@
 
 mod archived;
 mod erased;
+pub(super) mod restored;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -113,6 +114,7 @@ impl StreamMessage {
     }
 }
 
+#[derive(Clone)]
 struct ScheduledTimer {
     /// Higher than that of every timer that was scheduled earlier.
     order: u64,
@@ -121,6 +123,7 @@ struct ScheduledTimer {
 }
 
 /// A durable consumer.
+#[derive(Clone)]
 struct Consumer {
     spec: ConsumerSpec,
     /// The last sequence checked in each stream.
@@ -131,6 +134,7 @@ struct Consumer {
 /// The stream and the sequence of a message. The stream is `None` for timers.
 pub(super) type Key = (Option<StreamId>, u64);
 
+#[derive(Clone)]
 struct Unacknowledged {
     delivery_count: u64,
     /// The ID of the process that received the message, or `None` once the message is returned.

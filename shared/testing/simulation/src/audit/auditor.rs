@@ -33,6 +33,7 @@ pub struct Auditor {
     pub(super) shared: SharedState,
     pub(super) message_ms_max: u64,
     pub(super) first_violation: Option<Violation>,
+    is_stopped: bool,
 }
 
 impl Auditor {
@@ -57,6 +58,7 @@ impl Auditor {
             },
             message_ms_max,
             first_violation: None,
+            is_stopped: false,
         }
     }
 
@@ -120,6 +122,11 @@ impl Auditor {
         self.check(at, None, |auditor| auditor.check_in_progress(key, attempt));
     }
 
+    /// Ends all checks, because a restore has removed events that the model already includes.
+    pub const fn stop(&mut self) {
+        self.is_stopped = true;
+    }
+
     /// Returns the unfinished executions.
     pub fn unfinished(&self) -> Vec<AggregateId> {
         let open = self.executions.values().filter(|it| it.is_unfinished());
@@ -148,6 +155,7 @@ impl Auditor {
         check: impl FnOnce(&mut Self) -> Check,
     ) {
         if self.first_violation.is_none()
+            && !self.is_stopped
             && let Err(CheckFailure { rule, detail }) = check(self)
         {
             self.first_violation = Some(Violation {

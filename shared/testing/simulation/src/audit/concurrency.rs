@@ -97,7 +97,7 @@ impl Execution {
         self.check_can_proceed(id, event.catalogue, shared)?;
         let step = require_step(self.steps.get_mut(id), id)?;
         let limit = shared.limits.on(step, event.catalogue);
-        let is_limited = limit.as_ref() == Some(&event.limit);
+        let is_limited = limit.as_ref() == Some(&event.limit) || event.limit.is_backup();
         ensure(is_limited, Rule::QueuedWithoutLimit, || {
             format!(
                 "step `{id}` waits for {:?} while its limit is {limit:?}",

@@ -55,7 +55,9 @@ pub enum Rule {
     /// Only attempts that started under a limit count toward it, until they finish or a worker accepts them.
     #[error("the running attempts of a skill or action must stay within its concurrency limit")]
     OverConcurrency,
-    #[error("a step may be queued only for the concurrency limit that applies to it")]
+    #[error(
+        "a step may be queued only for its backup, or for the concurrency limit that applies to it"
+    )]
     QueuedWithoutLimit,
     /// `shared/docs/guides/tasks.md`: a task has the labels of a result before the result exists.
     #[error("a task must record a call before the call starts")]
@@ -89,6 +91,11 @@ pub enum Rule {
     UnrequestedRepeat,
     #[error("no call may be sent once a hold has taken effect")]
     SentDuringHold,
+    /// `shared/docs/operations/backup.md`, "Executions that the backup lacks".
+    #[error("a restore must not repeat a call that is unsafe to repeat")]
+    RepeatedAfterRestore,
+    #[error("a cancellation that was confirmed without a warning must outlast a restore")]
+    CancellationLost,
     #[error("a task may repeat a payment only with a vote, however its account is spelled")]
     PaidTwice,
     #[error("a drafted plan may do only what policy allows to both its requester and its drafter")]

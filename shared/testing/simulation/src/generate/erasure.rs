@@ -82,3 +82,28 @@ pub fn erasures(script: &[TimedAction], rng: &mut SeededRng) -> Vec<TimedAction>
     }
     actions
 }
+
+/// Adds runs that race with the processes to some of the scripts that erase data.
+pub fn online_runs(script: &[TimedAction], rng: &mut SeededRng) -> Vec<TimedAction> {
+    if !script.iter().any(|it| it.action == Fault::Erase.into()) || !rng.percent(60) {
+        return Vec::new();
+    }
+    let mut times = vec![When::At(rng.between(3000, ACTIVE_PERIOD_MS))];
+    for it in script {
+        let Action::Execution { of, request, .. } = it.action else {
+            continue;
+        };
+        if matches!(request, ExecutionRequest::Submit(_)) {
+            for end in [EventName::ExecutionCompleted, EventName::ExecutionFailed] {
+                times.push(When::after(of, end, rng.pick(&[0, 1, 300, 3000])));
+            }
+        } else if rng.percent(25) {
+            // The request has been sent, but may not have been stored.
+            times.push(delay_by(it.when, 1));
+        }
+    }
+    times
+        .into_iter()
+        .map(|when| timed(when, Fault::EraseOnline))
+        .collect()
+}

@@ -349,7 +349,8 @@ fn wait_bits(execution: &ExecutionState, votes: bool) -> i64 {
                     i64::from(is_stopping || !run.paused) << 7
                 }
                 StepState::Pending | StepState::RetryWait { .. } if step.queued.is_some() => {
-                    i64::from(is_stopping || !run.paused) << 9
+                    let is_backup = step.queued.as_ref().is_some_and(|it| it.limit.is_backup());
+                    i64::from(is_stopping || !run.paused) << if is_backup { 12 } else { 9 }
                 }
                 StepState::RetryWait { .. } => 1 << 4,
                 StepState::Accepted { .. } => 1 << 5,

@@ -221,6 +221,9 @@ impl fmt::Display for Fault {
             Self::Redeliver(scope) => write!(f, "deliver-again what={scope}"),
             Self::Lag { events } => write!(f, "lag events={events}"),
             Self::Erase => f.write_str("erase-due"),
+            Self::EraseOnline => f.write_str("erase-online"),
+            Self::StorageOutage { ms } => write!(f, "storage-outage for={ms}"),
+            Self::Restore { ms } => write!(f, "restore after={ms}"),
             Self::Reconnect => f.write_str("reconnect"),
             Self::Jump { ms } => write!(f, "jump for={ms}"),
         }
@@ -458,6 +461,13 @@ fn parse_fault(words: &mut Words<'_>) -> Result<Fault, String> {
             events: words.number("events")?,
         },
         "erase-due" => Fault::Erase,
+        "erase-online" => Fault::EraseOnline,
+        "storage-outage" => Fault::StorageOutage {
+            ms: words.number("for")?,
+        },
+        "restore" => Fault::Restore {
+            ms: words.number("after")?,
+        },
         "reconnect" => Fault::Reconnect,
         "jump" => Fault::Jump {
             ms: words.number("for")?,

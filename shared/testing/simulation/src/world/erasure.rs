@@ -2,10 +2,16 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
-use contracts::{event::Service, subject::AggregateId};
+use contracts::event::Service;
 use domain::evidence::checkpoint::CheckpointSigner;
-use erasure::{plan::Plan, scan::Inventory, selection::Selection, signed::Erasure};
-use journal::Journal;
+use erasure::{
+    plan::{Changes, Plan},
+    record::{Mode, Record},
+    scan::Inventory,
+    selection::Selection,
+    signed::Erasure,
+};
+use journal::{Journal, stored::Raw};
 use policy::verifier::PolicyEvaluator;
 use tokio::time::{Duration, sleep};
 
@@ -26,29 +32,69 @@ impl World {
         }
     }
 
-    async fn erase(&self) -> anyhow::Result<()> {
+    /// A real eraser freezes the histories while it assesses them. Here, no other task runs in the meantime.
+    pub(super) async fn erase_online(&self) {
+        self.memory.lag(0);
+        if let Err(error) = tokio::task::unconstrained(self.hide()).await {
+            self.observer
+                .report(Rule::Erasure, None, format!("{error:#}"));
+        }
+    }
+
+    /// Also returns whether the verifier has processed every event.
+    async fn plan_erasure(&self) -> anyhow::Result<(Plan, bool)> {
         let journal: Arc<dyn Journal> = Arc::new(self.memory.clone());
-        let (unprocessed, now) = (
-            self.memory.unprocessed_from(Service::Verifier),
+        let unprocessed = self.memory.unprocessed_from(Service::Verifier);
+        let plan = Plan::create(
+            &journal,
+            &Selection::due(),
+            &unprocessed,
             self.network.now(),
+        )
+        .await?;
+        Ok((plan, unprocessed.is_empty()))
+    }
+
+    async fn hide(&self) -> anyhow::Result<()> {
+        let (end, now) = (self.memory.end(), self.network.now());
+        let (plan, is_idle) = self.plan_erasure().await?;
+        anyhow::ensure!(
+            self.memory.end() == end,
+            "the log has changed during the assessment"
         );
-        let plan = Plan::create(&journal, &Selection::due(), &unprocessed, now).await?;
-        let signer = CheckpointSigner::new("simulation".parse()?, skills::key::keygen([7; 32]));
+        let batches = plan.workspaces.values().flat_map(|it| &it.batches);
+        let erased = batches
+            .flat_map(|it| it.histories.keys().cloned())
+            .collect();
+        self.observer.on_erased(now, &erased, is_idle);
+        for (workspace, Changes { mut head, batches }) in plan.workspaces {
+            for batch in batches {
+                let record = Record::sign(batch, &workspace, head, Mode::Online, &signer()?, now)?;
+                head = Some(record.head);
+                self.memory
+                    .hide(record.erasure, Raw::from(&record.envelope));
+            }
+        }
+        Ok(())
+    }
+
+    async fn erase(&self) -> anyhow::Result<()> {
+        let now = self.network.now();
+        let (plan, is_idle) = self.plan_erasure().await?;
+        let batches = plan.workspaces.values().flat_map(|it| &it.batches);
+        let erased: BTreeSet<_> = batches
+            .flat_map(|it| it.histories.keys().cloned())
+            .collect();
         let Erasure {
             redaction,
             expected,
             ..
-        } = Erasure::sign(plan, &signer)?;
-        let erased: BTreeSet<_> = redaction
-            .tombstones
-            .keys()
-            .map(|it| AggregateId::from_prefix(it))
-            .collect::<Result<_, _>>()?;
-        self.observer
-            .on_erased(now, &erased, unprocessed.is_empty());
+        } = Erasure::sign(plan, &signer()?)?;
+        self.observer.on_erased(now, &erased, is_idle);
         self.memory.erase(&redaction);
+        self.memory.sweep();
         anyhow::ensure!(
-            Inventory::take(journal.as_ref(), |_| {}).await? == expected,
+            Inventory::take(&self.memory, |_| {}).await? == expected,
             "the erased log is not as planned"
         );
         Ok(())
@@ -84,4 +130,11 @@ impl World {
             self.replay(evaluator).await;
         }
     }
+}
+
+fn signer() -> anyhow::Result<CheckpointSigner> {
+    Ok(CheckpointSigner::new(
+        "simulation".parse()?,
+        skills::key::keygen([7; 32]),
+    ))
 }
