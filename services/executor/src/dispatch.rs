@@ -159,11 +159,9 @@ impl Call {
 
     async fn outcome(&self) -> Outcome {
         if self.started.may_have_run {
-            let message = format!(
-                "the call was not sent, because it may have run between a backup and its restore: an operator must check \
-                 the tool's records, and run `controlplane execution resolve {} {} --reason TEXT` with `--done` or \
-                 `--not-done`",
-                self.started.execution_id, self.started.step_id
+            let message = domain::execution::steps::describe_restored(
+                self.started.execution_id,
+                &self.started.step_id,
             );
             return failed(StepError::Restored, &message);
         }

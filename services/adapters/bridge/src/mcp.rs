@@ -276,7 +276,7 @@ impl Server {
                 return Err(tool_changed_failure(&mcp_action.tool, tool.is_some()));
             }
             crate::check_start_window()?;
-            session.admit(call, &connection, is_read)?;
+            let has_state = session.admit(call, &connection, is_read)?;
             let (messages, received) = mpsc::channel(exchange::MESSAGES_MAX);
             let exchange = Exchange {
                 turn,
@@ -308,8 +308,16 @@ impl Server {
                 continue;
             }
             let has_output_schema = tool.is_some_and(|it| it.has_output_schema);
-            let response =
+            let mut response =
                 outcome::classify_result(result, mcp_action, has_output_schema, endpoint);
+            if has_state
+                && !is_read
+                && let Reply::Error(failure) = &mut response.reply
+                && failure.code == StepError::ToolBrokeOff.as_str()
+            {
+                // In a new session, the same write can mean something else.
+                failure.retryable = false;
+            }
             let missed_question = exchange.listener.missed_question.load(Ordering::Relaxed);
             if missed_question && !turn.is_alone && matches!(response.reply, Reply::Error(_)) {
                 self.queue.run_alone(&call.action);

@@ -346,8 +346,8 @@ async fn serve_entry_point(
     );
     let queue = |body| async move {
         let body = Vec::from(body);
-        let is_granted = stop.run_until_cancelled(queue_call(served, &body)).await == Some(true);
-        serde_json::json!(TurnReply { is_granted })
+        let reply = stop.run_until_cancelled(queue_call(served, &body)).await;
+        serde_json::json!(reply.unwrap_or_default())
             .to_string()
             .into()
     };
@@ -417,17 +417,20 @@ async fn serve_calls(
         .await
 }
 
-/// Returns whether a call may be sent. One that no server here would run learns the reason by being sent.
-async fn queue_call(skills: &ServedSkills, body: &[u8]) -> bool {
+/// A call that no server here would run gets its turn, and learns the reason by being sent.
+async fn queue_call(skills: &ServedSkills, body: &[u8]) -> TurnReply {
     let Ok(request) = serde_json::from_slice::<TurnRequest>(body) else {
-        return true;
+        return TurnReply::GRANTED;
     };
     let skill = skills
         .iter()
         .find(|it| it.key == request.skill && it.version == request.version);
     match skill.and_then(ServedSkill::server) {
-        Some(server) => server.queue_call(&request).await,
-        None => true,
+        Some(server) => TurnReply {
+            is_granted: server.queue_call(&request).await,
+            session: server.sessions.identity(request.session),
+        },
+        None => TurnReply::GRANTED,
     }
 }
 

@@ -88,6 +88,8 @@ pub struct Intent {
     pub mode: Option<Mode>,
     pub deduplication: Deduplication,
     pub wait_policy: WaitPolicy,
+    /// No later call overwrites a payment, and an agent that retries on errors would repeat it.
+    pub is_payment: bool,
 }
 
 /// How a repeated, identical request is treated.
@@ -165,6 +167,7 @@ impl Request {
             mode: None,
             deduplication: dedup,
             wait_policy: WaitPolicy::Tool,
+            is_payment: action.effect == Effect::Money || action.labels.contains("money"),
         })
         .await
     }
@@ -284,7 +287,7 @@ impl Request {
             None => self.wait_for(id, intent.wait_policy, !is_joined).await?,
         };
         let is_repeated = is_joined || (key.is_some() && output.execution.collected_at.is_some());
-        let may_be_stale = is_joined && join == Some(Join::Always);
+        let may_be_stale = is_joined && join == Some(Join::Always) && !intent.is_payment;
         let replay = if may_be_stale && staleness::is_stale(&self.api, &output.execution).await {
             Replay::Stale
         } else if is_repeated {
@@ -474,7 +477,7 @@ impl Request {
             version.is_some_and(|it| it.as_str() >= ProtocolVersion::V_2026_07_28.as_str());
         if is_cancel && started_execution && is_serving {
             let reason = "the MCP client cancelled the call by closing its stream".to_owned();
-            requests::log_failure(requests::cancel(&self.api, id, reason).await);
+            requests::log_failure(requests::cancel_persistently(&self.api, id, reason).await);
         } else {
             requests::report(&self.api, id, CallerState::Disconnected, self.request_id()).await;
         }

@@ -386,7 +386,9 @@ impl ServerHandler for AgentServer {
         if let Transport::Stdio(connection, _) = &self.transport
             && let Ok(api) = connection.api()
         {
-            requests::handle_cancellation(api, &SessionKey::stdio(), params).await;
+            self.requests
+                .cancel(api, &SessionKey::stdio(), params)
+                .await;
         }
     }
 

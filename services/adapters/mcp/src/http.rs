@@ -46,7 +46,7 @@ use crate::{
     handler::{AgentServer, HttpCaller, Transport},
     identities::Identities,
     numbers::REQUEST_BYTES_MAX,
-    requests::{self, Requests, SessionKey},
+    requests::{Requests, SessionKey},
     view::View,
 };
 
@@ -286,12 +286,7 @@ async fn handle_session(
         && let Some(session) = session
         && let Ok(cancelled) = serde_json::from_value::<CancelledNotificationParam>(params)
     {
-        // Spawn a task, so that the cancellation completes even if the client closes this connection immediately.
-        let cancel =
-            tokio::spawn(
-                async move { requests::handle_cancellation(api, &session, cancelled).await },
-            );
-        let _ = cancel.await;
+        endpoint.requests.cancel(api, &session, cancelled).await;
     }
     response
 }

@@ -213,6 +213,7 @@ async fn submit(
         mode,
         deduplication: dedup,
         wait_policy: WaitPolicy::Plan,
+        is_payment: false,
     };
     respond(request, request.submit(intent).await?, false)
 }

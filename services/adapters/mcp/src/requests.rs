@@ -4,7 +4,7 @@
 
 use std::{sync::LazyLock, time::Duration};
 
-use client::{api::Api, failure::Failure, secrets::random_secret};
+use client::{api::Api, failure::Failure, retry::RetryLimits, secrets::random_secret};
 use contracts::{
     canonical::Digest,
     events::intake::CallerState,
@@ -18,7 +18,12 @@ use contracts::{
 };
 use futures::future::join_all;
 use rmcp::model::{CancelledNotificationParam, RequestId};
-use serde_json::json;
+use serde::{Serialize, de::DeserializeOwned};
+use serde_json::{Value, json};
+use tokio::{
+    sync::{oneshot, watch},
+    time::timeout,
+};
 
 use crate::{
     elicitation::{Asked, tool::RejectedAnswers},
@@ -31,6 +36,9 @@ const REASON_CHARS_MAX: usize = 200;
 
 /// The pauses between the searches for a cancelled request. A cancellation can overtake the submission of its call.
 const SEARCH_PAUSES_MS: [u64; 7] = [50, 100, 200, 400, 1000, 2000, 6000];
+
+/// How long an exit waits for cancellations. Most clients kill their server sooner.
+const EXIT_DELAY_MAX: Duration = Duration::from_secs(10);
 
 /// How long a submission may be delayed, if its cancellation can reach another replica. The searches last longer.
 pub const SUBMISSION_DELAY_MAX: Duration = Duration::from_secs(8);
@@ -72,70 +80,127 @@ pub struct Requests {
     pub(crate) rejected_answers: RejectedAnswers,
     pub(crate) sessions: Sessions,
     pub(crate) pacing: Pacing,
+    /// Each cancellation in progress holds a receiver.
+    is_exiting: watch::Sender<bool>,
 }
 
 impl Requests {
     /// Reports the caller as disconnected for each unfinished execution of a session.
     pub async fn close(&self, api: &Api, session: &SessionKey) {
         self.sessions.close(session);
-        let executions = find(api, &session.prefix()).await.into_iter();
-        join_all(executions.map(|id| report(api, id, CallerState::Disconnected, None))).await;
+        let found = api
+            .retry_while_busy(
+                OperationName::ExecutionList,
+                &search(api, &session.prefix()),
+            )
+            .await;
+        let found: Option<ListOutput> = found.map_err(|it| log_failure(Err(it))).ok();
+        let executions = found.iter().flat_map(|it| &it.items);
+        join_all(
+            executions.map(|it| report(api, it.execution_id, CallerState::Disconnected, None)),
+        )
+        .await;
     }
-}
 
-/// Handles `notifications/cancelled`, also after the call has returned a pending response. It continues in the background if
-/// the request is not recorded yet.
-pub async fn handle_cancellation(
-    api: Api,
-    session: &SessionKey,
-    notification: CancelledNotificationParam,
-) {
-    let Some(request) = notification.request_id.map(|it| session.request_id(&it)) else {
-        return;
-    };
-    let reason = notification.reason.as_deref().unwrap_or("no reason given");
-    let reason = format!(
-        "the MCP client cancelled the call: {}",
-        truncate::chars(reason, REASON_CHARS_MAX)
-    );
-    if cancel_request(&api, &request, &reason).await {
-        return;
-    }
-    tokio::spawn(async move {
-        for pause in SEARCH_PAUSES_MS {
-            tokio::time::sleep(Duration::from_millis(pause)).await;
-            if cancel_request(&api, &request, &reason).await {
-                break;
+    /// Handles `notifications/cancelled`, also after the call has returned a pending response. It continues in the background
+    /// if the request is not recorded yet, or if this future is dropped.
+    pub async fn cancel(
+        &self,
+        api: Api,
+        session: &SessionKey,
+        notification: CancelledNotificationParam,
+    ) {
+        let Some(request) = notification.request_id.map(|it| session.request_id(&it)) else {
+            return;
+        };
+        let reason = notification.reason.as_deref().unwrap_or("no reason given");
+        let reason = format!(
+            "the MCP client cancelled the call: {}",
+            truncate::chars(reason, REASON_CHARS_MAX)
+        );
+        let (has_tried, first_attempt) = oneshot::channel::<()>();
+        let mut is_exiting = self.is_exiting.subscribe();
+        tokio::spawn(async move {
+            let attempt = async || {
+                cancel_request(&api, &request, &reason)
+                    .await
+                    .map_err(|it| log_failure(Err(it)))
+            };
+            let mut result = attempt().await;
+            drop(has_tried);
+            for pause in SEARCH_PAUSES_MS {
+                if result != Ok(false) {
+                    break;
+                }
+                let is_last = timeout(Duration::from_millis(pause), is_exiting.wait_for(|it| *it))
+                    .await
+                    .is_ok();
+                result = attempt().await;
+                if is_last {
+                    break;
+                }
             }
-        }
-    });
+        });
+        let _ = first_attempt.await;
+    }
+
+    /// Lets the cancellations in progress finish before the process exits.
+    pub async fn finish_cancellations(&self) {
+        self.is_exiting.send_replace(true);
+        let _ = timeout(EXIT_DELAY_MAX, self.is_exiting.closed()).await;
+    }
 }
 
 /// Cancels the execution that a request has started. One that it has only joined continues. Returns whether there was one.
-async fn cancel_request(api: &Api, request: &Fingerprint, reason: &str) -> bool {
-    let Some(id) = find(api, request).await.into_iter().next() else {
-        return false;
+///
+/// The client does not repeat its cancellation, so each request outlasts a restart of the control plane.
+async fn cancel_request(api: &Api, request: &Fingerprint, reason: &str) -> Result<bool, Failure> {
+    let found: ListOutput =
+        persist(api, OperationName::ExecutionList, &search(api, request)).await?;
+    let Some(execution_id) = found.items.first().map(|it| it.execution_id) else {
+        return Ok(false);
     };
-    let reported = report(api, id, CallerState::Disconnected, Some(request.clone())).await;
-    if reported.is_some_and(|it| it.is_first_request == Some(true)) {
-        log_failure(cancel(api, id, reason.to_owned()).await);
+    let input = CallerReportInput {
+        execution_id,
+        state: CallerState::Disconnected,
+        request_id: Some(request.clone()),
+    };
+    let reported: CallerReportOutput =
+        persist(api, OperationName::ExecutionCallerReport, &input).await?;
+    if reported.is_first_request == Some(true) {
+        cancel_persistently(api, execution_id, reason.to_owned()).await?;
     }
-    true
+    Ok(true)
 }
 
-/// Returns the caller's unfinished executions with a request ID that starts with `prefix`, newest first.
-async fn find(api: &Api, prefix: &Fingerprint) -> Vec<ExecutionId> {
-    let input = json!({ "requestId": prefix, "ownerId": api.principal, "limit": LIMIT_MAX });
-    match api
-        .retry_while_busy::<ListOutput>(OperationName::ExecutionList, &input)
+/// Like [`cancel`], for a caller that is no longer there to learn of a failure.
+pub async fn cancel_persistently(
+    api: &Api,
+    execution_id: ExecutionId,
+    reason: String,
+) -> Result<(), Failure> {
+    let input = CancelInput {
+        execution_id,
+        cancelled_by: api.principal.clone(),
+        reason: Some(reason),
+    };
+    persist::<CancelOutput>(api, OperationName::ExecutionCancel, &input)
         .await
-    {
-        Ok(found) => found.items.iter().map(|it| it.execution_id).collect(),
-        Err(failure) => {
-            log_failure(Err(failure));
-            Vec::new()
-        }
-    }
+        .map(drop)
+}
+
+async fn persist<O: DeserializeOwned>(
+    api: &Api,
+    operation: OperationName,
+    input: &impl Serialize,
+) -> Result<O, Failure> {
+    api.query_with_retries(operation, input, RetryLimits::IN_PROGRESS, |_, _| {})
+        .await
+}
+
+/// Selects the caller's unfinished executions with a request ID that starts with `prefix`, newest first.
+fn search(api: &Api, prefix: &Fingerprint) -> Value {
+    json!({ "requestId": prefix, "ownerId": api.principal, "limit": LIMIT_MAX })
 }
 
 pub async fn cancel(api: &Api, execution_id: ExecutionId, reason: String) -> Result<(), Failure> {

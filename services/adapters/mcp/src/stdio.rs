@@ -31,6 +31,7 @@ pub async fn serve(connection: Connection, wait: Duration, view: View) -> Result
     let result = running.waiting().await;
     if let Ok(api) = connection.api() {
         requests.close(&api, &SessionKey::stdio()).await;
+        requests.finish_cancellations().await;
     }
     // Ignore write errors: a disconnected client cannot read the last responses.
     let _ = writing.await;

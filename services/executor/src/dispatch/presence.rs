@@ -20,21 +20,28 @@ const MISSES_MAX: u32 = 5;
 const TIMEOUT_MS_MIN: u64 = 60_000;
 
 impl Call {
-    /// Returns once the worker that has confirmed the call no longer does. Silence from the start proves nothing, because
-    /// workers need not support probes.
+    /// Returns once the worker no longer confirms the call. Workers need not support probes, so silence from the start counts
+    /// only for a bridge that has subscribed to them.
     pub(super) async fn wait_for_lost_worker(&self, name: &str) -> Failure {
         if self.step.timeout_ms < TIMEOUT_MS_MIN {
             return pending().await;
         }
         let mut next = Instant::now() + FIRST_PROBE_AFTER;
         let mut misses = None;
+        let action = self
+            .catalogue
+            .action(&self.workspace, &self.step.uses, &self.step.action);
+        let is_bridge = action.is_some_and(|it| it.1.mcp.is_some());
         while misses < Some(MISSES_MAX) {
             sleep_until(next).await;
             next = Instant::now() + PROBE_INTERVAL;
             match self.probe(name).await {
                 Ok(()) => misses = Some(0),
-                Err(RequestError::NoResponders { .. }) if misses.is_none() => {
+                Err(RequestError::NoResponders { .. }) if misses.is_none() && !is_bridge => {
                     return pending().await;
+                }
+                Err(RequestError::Timeout { .. }) if misses.is_none() && is_bridge => {
+                    misses = Some(1)
                 }
                 Err(RequestError::NoResponders { .. } | RequestError::Timeout { .. }) => {
                     misses = misses.map(|it| it + 1);

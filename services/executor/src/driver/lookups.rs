@@ -61,7 +61,10 @@ impl Lookups {
     }
 
     pub fn session(&self, step: &StepId) -> Option<Fingerprint> {
-        self.sessions.get(step)?.clone()
+        self.sessions
+            .get(step)
+            .cloned()
+            .unwrap_or_else(|| self.server.session(step))
     }
 
     /// Returns whether `event` was decided without a lookup that it depends on.

@@ -12,7 +12,7 @@ use std::{
 
 use contracts::{
     events::executor::StepStarted,
-    ids::StepId,
+    ids::{Fingerprint, StepId},
     server_queue::{RESERVATION, SUBJECT_TOKEN, TurnCommand, TurnReply, TurnRequest, WAIT_MAX},
 };
 use domain::{
@@ -79,13 +79,15 @@ impl ServerUsage {
 pub(super) struct ServerQueue {
     usage: Arc<ServerUsage>,
     places: Mutex<BTreeMap<StepId, Place>>,
-    /// Each task returns its step once that may start.
-    waits: JoinSet<StepId>,
+    /// Each task returns its step with the next stage.
+    waits: JoinSet<(StepId, Stage)>,
 }
 
 struct Place {
     ticket: Ticket,
     stage: Stage,
+    /// The session in which the call waits.
+    session: Option<Fingerprint>,
     _at_server: Presence,
     of_requester: Presence,
 }
@@ -165,6 +167,7 @@ impl ServerQueue {
             } else {
                 Stage::MustAsk
             },
+            session: None,
             _at_server: at_server,
             of_requester: self.usage.enter(format!("{subject} {}", request.session)),
             ticket: Ticket { subject, request },
@@ -176,7 +179,9 @@ impl ServerQueue {
         let Some(mut place) = self.places().remove(step) else {
             unreachable!("only a step with a place must ask");
         };
-        place.stage = if place.ticket.send(host, TurnCommand::Join).await {
+        let reply = place.ticket.send(host, TurnCommand::Join).await;
+        place.session = reply.session;
+        place.stage = if reply.is_granted {
             Stage::Granted(Instant::now())
         } else {
             self.wait(host, step, &place)
@@ -193,21 +198,21 @@ impl ServerQueue {
         let step = step.clone();
         let ticket = place.ticket.clone();
         Stage::Waiting(self.waits.spawn(async move {
-            while !ticket.send(&host, TurnCommand::Wait).await {}
+            let stage = ticket.wait(&host).await;
             drop(permit);
-            step
+            (step, stage)
         }))
     }
 
-    /// Waits until it is the turn of a step, or forever if none is waiting. Cancel-safe.
+    /// Waits until a step must be decided again, or forever if none is waiting. Cancel-safe.
     pub async fn next(&mut self) {
         let Some(joined) = self.waits.join_next().await else {
             return std::future::pending().await;
         };
-        if let Ok(step) = joined
+        if let Ok((step, stage)) = joined
             && let Some(place) = self.places().get_mut(&step)
         {
-            place.stage = Stage::Granted(Instant::now());
+            place.stage = stage;
         }
     }
 
@@ -216,6 +221,10 @@ impl ServerQueue {
         places
             .get(step)
             .is_some_and(|it| matches!(it.stage, Stage::Waiting(_) | Stage::Deferred))
+    }
+
+    pub fn session(&self, step: &StepId) -> Option<Fingerprint> {
+        self.places().get(step)?.session.clone()
     }
 
     pub fn is_waiting(&self) -> bool {
@@ -237,8 +246,26 @@ impl ServerQueue {
 }
 
 impl Ticket {
-    /// Returns whether the step may start. It may if no bridge responds, so that its call reports the cause.
-    async fn send(&self, host: &Host, command: TurnCommand) -> bool {
+    /// Waits for the turn, or until the catalog changes. A step that a hold now covers is then recorded as held.
+    async fn wait(&self, host: &Host) -> Stage {
+        let known = host.catalogue.unconfirmed().sequence();
+        loop {
+            if self.send(host, TurnCommand::Wait).await.is_granted {
+                return Stage::Granted(Instant::now());
+            }
+            if host
+                .catalogue
+                .catalogue_since(Instant::now())
+                .await
+                .is_ok_and(|it| it.sequence() > known)
+            {
+                return Stage::MustAsk;
+            }
+        }
+    }
+
+    /// The step may start if no bridge responds, so that its call reports the cause.
+    async fn send(&self, host: &Host, command: TurnCommand) -> TurnReply {
         let body = TurnRequest {
             command,
             ..self.request.clone()
@@ -256,7 +283,7 @@ impl Ticket {
         let reply = reply.await.ok();
         reply
             .and_then(|it| serde_json::from_slice::<TurnReply>(&it.payload).ok())
-            .is_none_or(|it| it.is_granted)
+            .unwrap_or(TurnReply::GRANTED)
     }
 }
 

@@ -349,6 +349,11 @@ impl Rules {
         self.0 >= 5
     }
 
+    /// Rules 5 and later give a step that may have run before a restore an unknown outcome, even if its run is stopped.
+    pub const fn doubt_stopped_steps(self) -> bool {
+        self.0 >= 5
+    }
+
     /// Rules 5 and later identify consequential effects, so that repeating one can require approval without a task.
     pub const fn guard_repeats(self) -> bool {
         self.0 >= 5

@@ -24,7 +24,7 @@ pub struct Requester {
     /// Calls may share state, such as a session, only if this value is equal. It differs between principals, end users
     /// and connections.
     pub session: Digest,
-    /// The [`SessionReply::session`] that approvers have approved the call for. It must not run in another one.
+    /// The [`SessionReply::session`] that the call was approved or queued for. It must not run in another one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub approved_session: Option<Fingerprint>,
 }

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     canonical::Digest,
-    ids::{ActionName, SkillKey, SkillVersion},
+    ids::{ActionName, Fingerprint, SkillKey, SkillVersion},
 };
 
 /// The last token of the subject of a [`TurnRequest`].
@@ -40,8 +40,18 @@ pub enum TurnCommand {
     Leave,
 }
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct TurnReply {
     pub is_granted: bool,
+    /// As in a [`SessionReply`](crate::requester::SessionReply).
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub session: Option<Fingerprint>,
+}
+
+impl TurnReply {
+    pub const GRANTED: Self = Self {
+        is_granted: true,
+        session: None,
+    };
 }

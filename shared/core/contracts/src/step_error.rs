@@ -112,7 +112,7 @@ step_errors! {
     ToolFailed = "TOOL_FAILED", Ended, Permanent;
     /// The tool was told to stop, and did not report a result.
     ToolCancelled = "TOOL_CANCELLED", MayBeRunning, Permanent;
-    /// The session in which the call was approved is gone. The step needs approval again.
+    /// The session in which the call was approved or queued is gone. An approved step needs approval again.
     SessionLost = "SESSION_LOST", NotDone, Transient;
     ToolBusy = "TOOL_BUSY", NotDone, Transient;
     ToolOccupied = "TOOL_OCCUPIED", NotDone, Transient;

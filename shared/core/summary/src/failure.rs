@@ -79,7 +79,7 @@ fn describe(code: &str) -> (&'static str, Message) {
         E::CallLate => ("The call reached the tool too late to start", Omit),
         E::ToolCancelled => ("The tool was told to stop", Omit),
         E::SessionLost => (
-            "The tool has lost the session for which the call was approved",
+            "The tool has lost the session in which the call was made",
             Omit,
         ),
         E::InvalidReply | E::OutputInvalid | E::OutputNotJson => {

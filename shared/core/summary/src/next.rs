@@ -1,12 +1,14 @@
 //! The safe next action. An execution's explanations determine which operation is safe; this words it for one call.
 
 use contracts::{
+    manifest::Effect,
     operations::{
         execution::StepSummary,
         explanation::{Explained, Standing},
         summary::{Action, NextAction, Outcome},
     },
     registry::OperationName,
+    step_error::StepError,
 };
 
 use crate::{Sources, reason::plain};
@@ -62,6 +64,13 @@ pub fn for_call(
     // With several calls, the explanation also covers what happens to the others.
     let is_alone = sources.steps().count() == 1;
     let was_collected = sources.record.collected_at.is_some();
+    let error = step.error_code.as_deref().and_then(StepError::parse);
+    let is_own_error = error.is_some_and(StepError::is_reported_by_tool)
+        && sources
+            .state
+            .run()
+            .and_then(|it| it.step_facts(&step.id))
+            .is_some_and(|it| it.effect != Effect::Read);
     let (action, text) = match (outcome, next.action) {
         (Outcome::Waiting, _) => (Action::Vote, "Review the call, and approve or reject it."),
         (Outcome::Unknown, _) if step.approval.is_some() => (
@@ -75,6 +84,14 @@ pub fn for_call(
         (Outcome::Unknown, Action::Resolve) if is_alone => (
             Action::Resolve,
             "Check in the tool's own system whether the call took effect, and record the result. Sending it again first could do it twice.",
+        ),
+        (Outcome::Failed, Action::Resolve | Action::Retry) if is_alone && is_own_error => (
+            if was_collected {
+                Action::Investigate
+            } else {
+                next.action
+            },
+            "The tool reported an error. Before you retry, check whether it had changed anything, and whether the agent has repeated the call.",
         ),
         (Outcome::Failed | Outcome::Expired, Action::Resolve) if is_alone && was_collected => (
             Action::Investigate,

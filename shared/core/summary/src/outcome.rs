@@ -261,6 +261,7 @@ fn done(sources: Sources<'_>, step: &StepSummary) -> Described {
         let warning = "It was repeated after an unknown outcome, so it may have taken effect twice";
         reasons = Reasons::quoting(sources, warning, None);
     } else if cancelled(sources).is_some() {
+        text.push_str(", despite its cancellation");
         reasons = Reasons::quoting(sources, "It was sent before the cancellation", None);
     }
     if reasons.deciding.is_some() {

@@ -105,6 +105,9 @@ fn candidate_events(
                     .filter(|_earlier| proposed.step_id == *step)
             },
             session: &|_| {
+                if let Event::StepQueued(queued) = &recorded.event {
+                    return queued.session.clone();
+                }
                 let Event::StepBlocked(blocked) = &recorded.event else {
                     return None;
                 };

@@ -152,6 +152,23 @@ impl SessionPool {
         Some(state)
     }
 
+    /// Returns the identity of the session with this [`Requester::session`], unless a new one would be the same.
+    pub fn identity(&self, requester: Digest) -> Option<Fingerprint> {
+        let is_own = |owner: &Owner| match owner {
+            Owner::Requester(it, _) => *it == requester,
+            Owner::Everyone => !self.is_separate,
+            Owner::Nobody => false,
+        };
+        let sessions = self.lock();
+        sessions
+            .iter()
+            .find(|it| is_own(it.0))?
+            .1
+            .session
+            .state()
+            .clone()
+    }
+
     fn owner(&self, requester: Option<&Requester>) -> Owner {
         match requester {
             Some(it) if self.is_separate => Owner::Requester(it.session, it.connection_id),
@@ -303,27 +320,30 @@ impl Session {
         Ok(current.insert(connection).clone())
     }
 
-    /// Fails if the call was approved for another session. Otherwise records that the call may change this one.
+    /// Fails if the call is bound to another session. Otherwise records that the call may change this one, and returns whether
+    /// an earlier call may have.
     pub fn admit(
         &self,
         call: &Call,
         connection: &McpConnection,
         is_read: bool,
-    ) -> Result<(), Failure> {
+    ) -> Result<bool, Failure> {
         if self.endpoint.is_stateless() || !connection.has_session() {
-            return Ok(());
+            return Ok(false);
         }
         let mut state = self.state();
         let approved = worker::requester().and_then(|it| it.approved_session);
         if approved.is_some() && approved != *state {
-            let message = "the call was not sent, because the MCP server has lost the session for which it was approved";
+            let message = "the call was not sent, because the MCP server has lost the session in which it was made: whatever earlier \
+                           calls selected there, such as a database, is reset";
             return Err(Failure::of(StepError::SessionLost, message));
         }
+        let has_state = state.is_some();
         if !is_read {
             let attempt = format!("{} {}", call.idempotency_key, call.attempt);
             state.get_or_insert_with(|| Fingerprint::of(Digest::of(attempt.as_bytes())));
         }
-        Ok(())
+        Ok(has_state)
     }
 
     fn state(&self) -> MutexGuard<'_, Option<Fingerprint>> {

@@ -107,6 +107,9 @@ payload! {
         run_id: RunId,
         step_id: StepId,
         limit: ConcurrencyLimit,
+        /// The session in which a call waits for its MCP server, if that has run anything but reads.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        session: Option<Fingerprint>,
         queued_at: Timestamp,
         catalogue: u64,
     }
@@ -181,7 +184,7 @@ payload! {
         /// The personal account whose credential the call uses.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         connection: Option<UsedConnection>,
-        /// The session in which the call must run, because it was approved for that one.
+        /// The session in which the call must run, because it was approved or queued for that one.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         session: Option<Fingerprint>,
         catalogue: u64,

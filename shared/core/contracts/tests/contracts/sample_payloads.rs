@@ -129,7 +129,7 @@ fn fields(event: EventName) -> Value {
             "requestedAt": AT, "expiresAt": AT, "catalogue": 17,
         })),
         EventName::StepQueued => of_step(json!({
-            "limit": { "of": "support.desk", "max": 2 }, "queuedAt": AT, "catalogue": 17,
+            "limit": { "of": "support.desk", "max": 2 }, "session": FINGERPRINT, "queuedAt": AT, "catalogue": 17,
         })),
         EventName::TaskOpened
         | EventName::TaskContinued

@@ -454,10 +454,13 @@ pub(super) fn failed(
     // Once the wait for a tool has expired, the failure counts like any other.
     let awaits_tool = failure.unsent && failure.unavailable.is_some() && poll_at.is_some();
     let awaits_worker = failure.unsent && failure.unavailable.is_none();
+    let has_lost_session = failure.code == StepError::SessionLost.as_str();
+    let was_approved = state.session.is_some()
+        && state.session.as_ref() == super::steps::approved_session(run, step);
     // The next decision asks the user to connect again, or the approvers to vote again.
     let awaits_user = failure.outcome == EffectOutcome::NotDone
         && ((state.connection.is_some() && failure.code == StepError::ConnectionExpired.as_str())
-            || (state.session.is_some() && failure.code == StepError::SessionLost.as_str()));
+            || (has_lost_session && was_approved));
     let outcome = if is_plain_failure(known, run, (step, state), failure) {
         EffectOutcome::NotDone
     } else {
@@ -466,7 +469,9 @@ pub(super) fn failed(
     let unsent = (awaits_tool || awaits_worker || awaits_user) && known.rules.wait_for_workers();
     // Once the execution has reached its event limit, each compensation step gets only one attempt.
     let is_full = step.undoes.is_some() && known.head.version >= known.events_max();
-    let retryable = failure.retryable || super::polling::retries(known, step, &failure.code);
+    let was_queued_in_vain = has_lost_session && state.session.is_some() && !was_approved;
+    let retryable = (failure.retryable && !was_queued_in_vain)
+        || super::polling::retries(known, step, &failure.code);
     let next_attempt_at = if !known.may_progress(state) || !(retryable || awaits_tool) || is_full {
         None
     } else if outcome == EffectOutcome::Unknown && run.repeat_needs_confirmation(step, known.rules)

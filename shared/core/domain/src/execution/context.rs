@@ -36,8 +36,8 @@ pub struct Context<'a> {
     /// Returns the [guarded call](crate::repeats) that a step would repeat. The caller must look for one before it stores
     /// the step's start or offer.
     pub earlier_call: &'a dyn Fn(&StepId) -> Option<RepeatedCall>,
-    /// Returns the session that an approval of a step would cover. The caller must request it from the step's bridge before
-    /// it stores the approval request.
+    /// Returns the session that a step would wait in, for approval or for its turn. The caller must request it from the
+    /// step's bridge before it stores either event.
     pub session: &'a dyn Fn(&StepId) -> Option<Fingerprint>,
     pub catalogue: &'a Catalogue,
     /// Returns the hash of the completion token for an attempt of a step.

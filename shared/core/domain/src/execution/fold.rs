@@ -104,6 +104,7 @@ fn apply_first(recorded: &RecordedEvent) -> Execution {
         was_held: false,
         is_cancelled_by_other: false,
         is_cancelled_by_restore: false,
+        stopping_since: None,
         rules: Rules::NEWEST,
     }))
 }
@@ -121,6 +122,10 @@ fn apply_next(mut known: Box<ExecutionState>, recorded: &RecordedEvent) -> Execu
         return corrupt(recorded, reason);
     }
     super::agenda::update(&mut known, &recorded.event);
+    known.stopping_since = known
+        .stop
+        .as_ref()
+        .map(|_| known.stopping_since.unwrap_or_else(|| recorded.time()));
     known.head = recorded.head();
     let position = recorded.event.catalogue_position().unwrap_or(0);
     known.catalogue = known.catalogue.max(position);

@@ -260,6 +260,10 @@ fn stop(known: &ExecutionState, reason: StopReason, context: &Context<'_>) -> Ev
     );
     let run = active_run(known);
     let StopReason { stop, read } = reason;
+    if let Some(event) = run.and_then(|it| steps::doubt_stopped_step(known, it, stop.code, context))
+    {
+        return event;
+    }
     if run.is_some_and(|run| run.in_flight() || run.next_compensation().is_some()) {
         return ExecutionStopping {
             execution_id: known.id,
@@ -331,6 +335,9 @@ fn drive_stopping(known: &ExecutionState, stop: &Stop, context: &Context<'_>) ->
         .collect();
     if !finished_events.is_empty() {
         return finished_events;
+    }
+    if let Some(event) = steps::doubt_stopped_step(known, run, stop.code, context) {
+        return vec![event];
     }
     // A compensation that has timed out is no longer driven, but its success can still be reported.
     let mut given_up = run.steps_with_state().filter(|(step, state)| {

@@ -136,8 +136,10 @@ pub struct Step {
     pub connection_request: Option<Arc<ConnectionRequested>>,
     /// The personal account of the last attempt.
     pub connection: Option<UsedConnection>,
-    /// The session that the last attempt was approved for.
+    /// The session that the last attempt was approved or queued for.
     pub session: Option<Fingerprint>,
+    /// The session in which the step first waited for its server.
+    pub queued_session: Option<Fingerprint>,
     /// Set from when the step is offered to its caller until it starts, or has to wait for something else.
     pub offer: Option<Offer>,
     /// The `call_digest` of the claim that the last attempt started under.
@@ -396,6 +398,7 @@ impl Step {
             connection_request: None,
             connection: None,
             session: None,
+            queued_session: None,
             offer: None,
             call_digest: None,
             was_reported: false,
@@ -457,6 +460,11 @@ impl Step {
     /// Returns whether the step is waiting for its first or next attempt, and not for a verdict.
     pub fn is_waiting_to_start(&self) -> bool {
         matches!(self.state, StepState::Pending | StepState::RetryWait { .. })
+    }
+
+    /// The same, but the step may also be waiting for a verdict.
+    pub fn is_before_start(&self) -> bool {
+        self.is_waiting_to_start() || matches!(self.state, StepState::Proposed { .. })
     }
 
     /// Returns whether an attempt is running, either as a call or asynchronously in the worker.

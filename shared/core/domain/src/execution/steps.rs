@@ -56,6 +56,7 @@ pub use self::{
     outdated::is_outdated,
     permission::Authorizer,
     queueing::needs_backup,
+    restored::describe_restored,
     waiting::{awaits_signal, is_wait_only, needs_no_call, wait_ends_at},
 };
 use self::{
@@ -67,6 +68,8 @@ pub(super) use self::{
     in_flight::finish_while_stopping,
     offering::offer_due_at,
     permission::{asks_people, item_approval_rule, leave},
+    restored::doubt_stopped_step,
+    sessions::approved_session,
     skipping::missed,
     waiting::is_ownerless,
 };
@@ -538,7 +541,7 @@ fn started(
         takeover: false,
         may_have_run: restored::may_have_run(known, run, (step, state), context.catalogue),
         connection: connecting::connection(known, step, state, context),
-        session: sessions::approved_session(run, step).cloned(),
+        session: sessions::required_session(run, (step, state)).cloned(),
         batch_approval: permission::used_batch_approval(run, step, state, inputs_digest),
         owner: context.owner,
         idempotency_key: known.effective_for(step).idempotency_key(),

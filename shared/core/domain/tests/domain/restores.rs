@@ -185,3 +185,15 @@ fn a_call_that_ran_during_the_backup_frees_its_slot_at_once() {
         "{release:?}"
     );
 }
+
+#[test]
+fn a_cancellation_after_the_restore_does_not_claim_that_a_payment_never_ran() {
+    let held = || {
+        given_bank(&[call("a", "pay", &[])])
+            .catalogue(|it| it.hold("all"))
+            .started()
+    };
+    let is_unknown = |world: World| world.when_woken(1).record().may_have_been_done.is_some();
+    assert!(is_unknown(held().reviewed_at(HOUR).when_cancelled()));
+    assert!(!is_unknown(held().when_cancelled().reviewed_at(HOUR)));
+}

@@ -114,6 +114,7 @@ pub(super) fn queued(known: &mut ExecutionState, event: &StepQueued) -> FoldResu
     }
     step.clear_delay();
     step.offer = None;
+    step.queued_session = step.queued_session.take().or_else(|| event.session.clone());
     step.queued = Some(Queued {
         limit: event.limit.clone(),
         since: event.queued_at,
@@ -457,7 +458,14 @@ pub(super) fn failed(known: &mut ExecutionState, event: &Arc<StepFailed>) -> Fol
     let runs_in_caller = caller_step(known).is_some();
     let version = known.head.version + 1;
     let step = step(known, event.run_id, &event.step_id)?;
-    if !step.in_flight() || event.attempt != step.attempts {
+    let is_lost_by_restore = event.error_code == StepError::Restored.as_str()
+        && Rules::recorded(event.rules).doubt_stopped_steps();
+    if is_lost_by_restore && step.is_before_start() && event.attempt == step.attempts + 1 {
+        // The restore may have lost the attempt's start.
+        step.clear_delay();
+        step.attempts = event.attempt;
+        step.reservations.record_attempt();
+    } else if !step.in_flight() || event.attempt != step.attempts {
         return Err("the attempt is not running".to_owned());
     }
     let is_last = event.next_attempt_at.is_none();
@@ -503,6 +511,7 @@ pub(super) fn failed(known: &mut ExecutionState, event: &Arc<StepFailed>) -> Fol
         step.needs_verdict |= step.relies_on_task();
         return Ok(());
     }
+    step.queued_session = None;
     step.state = StepState::Failed {
         code: event.error_code.clone(),
         message: event.error_message.clone(),

@@ -40,6 +40,7 @@ pub(super) fn blocked(known: &mut ExecutionState, event: &Arc<StepBlocked>) -> F
             step.blocks += 1;
             step.lapse = None;
             step.clear_delay();
+            step.queued_session = None;
             step.offer = None;
             if let Some(batch) = &mut step.batch {
                 batch.earlier_approvals.extend(step.block.take());

@@ -64,6 +64,7 @@ impl Run {
             format!(
                 "{}, so repeating it requires approval",
                 it.describe_earlier()
+                    .replace("an identical call", "a call with the same effect")
             )
         });
         let causes = outdated

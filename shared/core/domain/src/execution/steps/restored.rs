@@ -1,16 +1,32 @@
 //! Steps that may have run between a backup and its restore.
 //!
 //! Such a step passes all checks and reserves its budgets like any other. If it is unsafe to repeat, its attempt is then not
-//! sent, and has an unknown outcome for an operator to resolve.
+//! sent, and has an unknown outcome for an operator to resolve. It gets the same outcome if its run stops first, because a
+//! cancellation would otherwise claim that it never ran.
 
 use std::collections::BTreeSet;
 
-use contracts::{events::intake::Resolution, plan::PlanStep, time::Timestamp};
+use contracts::{
+    event::Event,
+    events::{
+        RULES_VERSION,
+        executor::{EffectOutcome, FailureCode, StepFailed},
+        intake::Resolution,
+    },
+    ids::{ExecutionId, StepId},
+    plan::PlanStep,
+    step_error::StepError,
+    time::Timestamp,
+};
 
-use super::waiting::{awaits_signal, is_wait_only, needs_no_call, wait_ends_at};
+use super::{
+    is_ready,
+    waiting::{awaits_signal, is_wait_only, needs_no_call, wait_ends_at},
+};
 use crate::{
     catalogue::Catalogue,
     execution::{
+        context::Context,
         state::{ExecutionState, Run},
         step::Step,
     },
@@ -23,9 +39,72 @@ pub(super) fn may_have_run(
     (step, state): (&PlanStep, &Step),
     catalogue: &Catalogue,
 ) -> bool {
-    let Some(restored_at) = catalogue.restores().uncertain_until(&known.workspace) else {
-        return false;
+    let restored_at = catalogue.restores().uncertain_until(&known.workspace);
+    restored_at.is_some_and(|at| may_have_run_before(at, known, run, (step, state)))
+}
+
+/// Returns the failure of the first such step that a stop keeps from starting. Before the stop has begun, that is a step
+/// which is ready, so that an operator can resolve it and resume the run.
+pub(in crate::execution) fn doubt_stopped_step(
+    known: &ExecutionState,
+    run: &Run,
+    code: FailureCode,
+    context: &Context<'_>,
+) -> Option<Event> {
+    let restores = context.catalogue.restores();
+    let restored_at = if known.is_cancelled_by_restore {
+        restores.epoch()
+    } else {
+        restores.uncertain_until(&known.workspace)
+    }?;
+    // After a step's failure, the others are checked when the run resumes.
+    let is_exempt = matches!(code, FailureCode::StepFailed | FailureCode::HistoryFull);
+    let was_stopped_before =
+        !known.is_cancelled_by_restore && known.stopping_since.is_some_and(|it| it < restored_at);
+    if is_exempt || was_stopped_before || !known.rules.doubt_stopped_steps() {
+        return None;
+    }
+    let (step, state) = run.steps_with_state().find(|&(step, state)| {
+        state.is_before_start()
+            && step.undoes.is_none()
+            && step.batch.is_none()
+            && (known.stop.is_some() || is_ready(run, step))
+            && may_have_run_before(restored_at, known, run, (step, state))
+    })?;
+    let failure = StepFailed {
+        execution_id: known.id,
+        run_id: run.id(known.id),
+        step_id: step.id.clone(),
+        failed_at: context.now,
+        attempt: state.attempts + 1,
+        error_code: StepError::Restored.as_str().to_owned(),
+        error_message: Some(describe_restored(known.id, &step.id)),
+        retryable: false,
+        outcome: EffectOutcome::Unknown,
+        next_attempt_at: None,
+        unsent: false,
+        unavailable: None,
+        polled: None,
+        native: None,
+        rules: RULES_VERSION,
     };
+    Some(failure.into())
+}
+
+/// Returns the error message of a step that may have run.
+pub fn describe_restored(execution: ExecutionId, step: &StepId) -> String {
+    format!(
+        "the call was not sent, because it may have run between a backup and its restore: an operator must check the tool's \
+         records, and run `controlplane execution resolve {execution} {step} --reason TEXT` with `--done` or `--not-done`"
+    )
+}
+
+fn may_have_run_before(
+    restored_at: Timestamp,
+    known: &ExecutionState,
+    run: &Run,
+    (step, state): (&PlanStep, &Step),
+) -> bool {
     // A caller that asks to run its own step knows that it has not done so.
     if needs_no_call(step) || !run.repeat_needs_confirmation(step, known.rules) {
         return false;

@@ -1,5 +1,6 @@
 //! An approval covers the session in which the call was requested. An MCP server can keep state there, such as a selected
-//! database, so the same inputs can mean something else in another one.
+//! database, so the same inputs can mean something else in another one. A call that was only queued in a lost session fails, as
+//! it would have if it had waited in the server.
 
 use contracts::{ids::Fingerprint, plan::PlanStep, step_error::StepError};
 
@@ -10,8 +11,19 @@ const LOST: &str = "the tool's server has lost the session for which this call w
                     selected in it, such as a database or a directory, is reset";
 
 /// Returns the session of the latest approval request that a step can rely on.
-pub(super) fn approved_session<'a>(run: &'a Run, step: &PlanStep) -> Option<&'a Fingerprint> {
+pub(in crate::execution) fn approved_session<'a>(
+    run: &'a Run,
+    step: &PlanStep,
+) -> Option<&'a Fingerprint> {
     run.approval_requests(step).next()?.opened.session.as_ref()
+}
+
+/// Returns the session outside which a step must not run.
+pub(super) fn required_session<'a>(
+    run: &'a Run,
+    (step, state): (&PlanStep, &'a Step),
+) -> Option<&'a Fingerprint> {
+    approved_session(run, step).or(state.queued_session.as_ref())
 }
 
 /// Turns a granted permission into a request for approval if the bridge no longer has the approved session.

@@ -476,6 +476,7 @@ pub fn sample(name: EventName, world: &World) -> Event {
         }
         .into(),
         EventName::StepQueued => executor::StepQueued {
+            session: None,
             execution_id,
             run_id,
             step_id,

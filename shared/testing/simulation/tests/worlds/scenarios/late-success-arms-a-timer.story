@@ -15,13 +15,13 @@
     3.058  the worker performs `look`
     3.066  e1 v6: `look` completes, attempt 1
     3.066  e1 v7: `each-0` needs a new verdict: InputsKnown
-    3.068  budget 6fe7c9b9fd4bc01cc9d73a2e89846e68b2e0407bfaa3c76a349cb1bc8a98d537 v1: 1 of 1 slots of shop/note are taken
-    3.070  e1 v8: `thank` starts, attempt 1
-    3.072  the worker receives `thank`, attempt 1
-    3.072  e1 v9: `each-1` is skipped: its condition is false: item != 'two'
-    3.075  e1 v10: `each-0` is evaluated: Assist
-    3.084  e1 v11: `each-0` waits for approval
-    3.084  e1 v12: `report` is skipped: its condition is false: steps.look.output.paid.minor > 5000
+    3.066  budget 6fe7c9b9fd4bc01cc9d73a2e89846e68b2e0407bfaa3c76a349cb1bc8a98d537 v1: 1 of 1 slots of shop/note are taken
+    3.068  e1 v8: `thank` starts, attempt 1
+    3.070  the worker receives `thank`, attempt 1
+    3.070  e1 v9: `each-1` is skipped: its condition is false: item != 'two'
+    3.072  e1 v10: `report` is skipped: its condition is false: steps.look.output.paid.minor > 5000
+    3.075  e1 v11: `each-0` is evaluated: Assist
+    3.084  e1 v12: `each-0` waits for approval
     3.084  e1 v13: `follow` is skipped: required step `report` was skipped
     3.144  budget f0466cebe9556b8102d4251749ba5d63ffe5b2889064d758752de9b78a9f3aa3 v2: 0 of 2 slots of shop are taken
     5.514  e15 v1: ada submits: later for e15
@@ -29,40 +29,40 @@
     5.550  e15 is submitted: 201
     5.563  e15 v3: plan verdict: Autonomous, risk Low
     5.578  executor-2 will crash after its next change to slots
-    5.591  e15 v4: run 1 starts
-    5.591  executor-2 will pause for 0.200 s before its next append
-    5.696  e16 v1: ada submits: pair for e16
-    5.696  e16 is submitted: 201
-    5.700  e16 v2: a plan of 3 steps is compiled from the intent's draft
-    5.710  e16 v3: plan verdict: Autonomous, risk Low
-    5.791  e16 v4: run 1 starts
-    5.792  e17 v1: ada submits: later for e17
-    5.792  e17 v2: a plan of 3 steps is compiled from the intent's draft
-    5.795  e17 is submitted: 201
-    5.795  budget f0466cebe9556b8102d4251749ba5d63ffe5b2889064d758752de9b78a9f3aa3 v3: 1 of 2 slots of shop are taken
-    5.795  executor-2 crashes after its next change to slots
-    5.796  e17 v3: plan verdict: Autonomous, risk Low
-    5.805  e17 v4: run 1 starts
-    5.862  budget f0466cebe9556b8102d4251749ba5d63ffe5b2889064d758752de9b78a9f3aa3 v4: 2 of 2 slots of shop are taken
-    5.862  e17 v5: `look` starts, attempt 1
-    5.863  the worker receives `look`, attempt 1
-    5.877  executor-1 will pause for 20.000 s before its next append
+    5.593  e15 v4: run 1 starts
+    5.593  executor-2 will pause for 0.200 s before its next append
+    5.698  e16 v1: ada submits: pair for e16
+    5.698  e16 is submitted: 201
+    5.702  e16 v2: a plan of 3 steps is compiled from the intent's draft
+    5.712  e16 v3: plan verdict: Autonomous, risk Low
+    5.793  budget f0466cebe9556b8102d4251749ba5d63ffe5b2889064d758752de9b78a9f3aa3 v3: 1 of 2 slots of shop are taken
+    5.793  executor-2 crashes after its next change to slots
+    5.794  e17 v1: ada submits: later for e17
+    5.794  e17 v2: a plan of 3 steps is compiled from the intent's draft
+    5.797  e17 is submitted: 201
+    5.798  e17 v3: plan verdict: Autonomous, risk Low
+    5.807  e17 v4: run 1 starts
+    5.864  budget f0466cebe9556b8102d4251749ba5d63ffe5b2889064d758752de9b78a9f3aa3 v4: 2 of 2 slots of shop are taken
+    5.864  e17 v5: `look` starts, attempt 1
+    5.865  the worker receives `look`, attempt 1
+    5.879  executor-1 will pause for 20.000 s before its next append
     6.781  e1 v14: heidi approves `each-0`
     6.808  heidi calls execution.approve on e1: 200
-    7.534  the worker performs `look`
+    7.536  the worker performs `look`
     9.219  the broker redelivers unacknowledged messages to any process
+    9.224  e16 v4: run 1 starts
     9.224  e17 v6: `look` is taken over, attempt 2
     9.224  e15 v5: `look` starts, attempt 1
     9.224  the worker receives `look`, attempt 1
     9.226  e16 v5: `a` is queued for shop/note
     9.227  e17 v7: `look` fails, attempt 2, with CALL_LOST: outcome unknown, will be retried
-    9.227  budget f0466cebe9556b8102d4251749ba5d63ffe5b2889064d758752de9b78a9f3aa3 v5: 2 of 2 slots of shop are taken
     9.229  e16 v6: `b` is queued for shop
+    9.230  budget f0466cebe9556b8102d4251749ba5d63ffe5b2889064d758752de9b78a9f3aa3 v5: 2 of 2 slots of shop are taken
     9.239  the worker performs `look`
     9.258  e15 v6: `look` completes, attempt 1
-    9.301  e15 v7: `later` is queued for shop/note
-    9.301  budget f0466cebe9556b8102d4251749ba5d63ffe5b2889064d758752de9b78a9f3aa3 v6: 2 of 2 slots of shop are taken
-    9.485  e17 v8: `look` is queued for shop
+    9.297  e15 v7: `later` is queued for shop/note
+    9.302  budget f0466cebe9556b8102d4251749ba5d63ffe5b2889064d758752de9b78a9f3aa3 v6: 2 of 2 slots of shop are taken
+    9.488  e17 v8: `look` is queued for shop
    13.507  the whole system is paused for 130.000 s
   143.507  the whole system is paused for 130.000 s
   273.507  e1 v15: `each-0` is queued for shop

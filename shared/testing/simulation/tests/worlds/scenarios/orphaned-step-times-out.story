@@ -25,7 +25,7 @@
     9.277  the worker performs `look`
     9.317  e2 v6: `look` completes, attempt 1
     9.318  e2 v7: `note` needs a new verdict: InputsKnown
-    9.324  e2 v8: `note` is evaluated: Autonomous
+    9.320  e2 v8: `note` is evaluated: Autonomous
    13.688  policy active v3: root submits a policy
    13.742  policy active v4: the policy is activated
    13.742  root calls policy.activate: 200

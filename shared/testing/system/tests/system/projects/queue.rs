@@ -8,7 +8,7 @@ use testkit::{time::poll, user_client::UserClient};
 use super::Shop;
 use crate::{
     cli::assert_contains,
-    world::{World, kill9},
+    world::{World, kill9, processes_of},
 };
 
 /// A local server that is running a slow write.
@@ -94,12 +94,8 @@ async fn a_hold_stops_a_queued_call() {
     let held = server.enqueue("desktop-agent", "held").await;
     let report = world.ask(&["hold", "place", "--all"]);
     assert_eq!(report["executions"]["stopped"], json!([held]));
+    world.wait_until(&held, "execution.held").await;
     server.release();
-    poll("the call is held", async || {
-        let events = world.type_in(&["trace", "get", &held, "--json"]);
-        events.out.contains("execution.held")
-    })
-    .await;
     assert_eq!(server.notes(), "slow ");
 
     world.ask(&["hold", "lift", "--all"]);
@@ -148,4 +144,28 @@ async fn a_call_ends_as_unknown_soon_after_its_runner_is_killed() {
     world.wait_until(id, "execution.failed").await;
     assert_eq!(world.ask(&["log", id])["outcome"], "unknown");
     assert_eq!(server.notes(), "slow ");
+}
+
+#[tokio::test]
+async fn a_queued_call_fails_unsent_if_its_session_is_lost() {
+    let server = BusyServer::start(json!({})).await;
+    let world = &server.world;
+    let queued = server.enqueue("desktop-agent", "queued").await;
+    let processes = processes_of(server.shop.files.path());
+    kill9(
+        processes
+            .iter()
+            .find(|it| it.1.contains("python"))
+            .unwrap()
+            .0,
+    );
+
+    world.watch(&queued).exits(1);
+    let record = world.ask(&["execution", "get", &queued]);
+    assert_eq!(record["execution"]["steps"][0]["errorCode"], "SESSION_LOST");
+    world
+        .watch(&server.submit("desktop-agent", "later"))
+        .exits(0);
+    assert_eq!(server.notes(), "slow later ");
+    world.replays_without_differences();
 }

@@ -296,3 +296,35 @@ async fn a_new_epoch_reuses_only_a_callers_own_key_and_skips_no_event() {
         .stderr_has("which cut `CONTROL_PLANE_00` after event 0");
     world.replays_without_differences();
 }
+
+#[tokio::test]
+async fn a_payment_that_is_stopped_in_the_review_stays_unknown_until_it_is_resolved() {
+    let (mut bank, lost) = Bank::open().await;
+    let cancelled = request_payment(&lost, "cancelled").await;
+    let rejected = request_payment(&lost, "rejected").await;
+    take_backup(&lost);
+
+    let world = bank.move_to_restored(&lost).await;
+    let report = world.ask(&["execution", "cancel", &cancelled]);
+    assert_eq!(report["executions"]["stopped"], json!([]));
+    world.ask(&[
+        "execution",
+        "reject",
+        &rejected,
+        "--reason",
+        "paid",
+        "--yes",
+    ]);
+    for id in [&cancelled, &rejected] {
+        world.wait_until(id, "execution.failed").await;
+        assert_eq!(world.ask(&["log", id])["outcome"], "unknown");
+        world.ask(&resolution(
+            id,
+            "pay",
+            &["--done", "--output", "{}"],
+            "checked the ledger",
+        ));
+        assert_eq!(world.ask(&["log", id])["outcome"], "done");
+    }
+    world.replays_without_differences();
+}

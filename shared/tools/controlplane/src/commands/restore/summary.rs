@@ -87,7 +87,7 @@ impl Run {
                 "the original is fenced; delete `{location}` with it, because erasures no longer cover that storage"
             )
         } else {
-            "the original is fenced".to_owned()
+            "the original is fenced: it stops if it still uses this storage; otherwise stop it yourself".to_owned()
         })
     }
 

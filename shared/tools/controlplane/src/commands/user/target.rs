@@ -67,14 +67,23 @@ impl Target {
         let Self::File(location, api) = self else {
             return Ok(self);
         };
-        let recorded = try_get(api.as_ref(), id).await.map(|it| it.principal);
+        let found = match &api {
+            Some(api) => Some(get(api, id).await),
+            None => None,
+        };
+        // Intake can still change a user while the read model is unavailable.
+        let is_undetermined = matches!(&found, Some(Err(failure)) if failure.status() != Some(404));
+        let recorded = found.and_then(Result::ok).map(|it| it.principal);
         let is_elsewhere = recorded
             .as_ref()
             .is_some_and(|it| it.source != PrincipalSource::File && it.revoked_at.is_none());
         match api {
             Some(api) if is_elsewhere => Ok(Self::Remote(api)),
             api if location.contains(id)? => Ok(Self::File(location, api)),
-            Some(api) if recorded.is_some_and(|it| it.source != PrincipalSource::File) => {
+            Some(api)
+                if is_undetermined
+                    || recorded.is_some_and(|it| it.source != PrincipalSource::File) =>
+            {
                 Ok(Self::Remote(api))
             }
             Some(api) => {
