@@ -41,7 +41,7 @@ impl Call {
                     return pending().await;
                 }
                 Err(RequestError::Timeout { .. }) if misses.is_none() && is_bridge => {
-                    misses = Some(1)
+                    misses = Some(1);
                 }
                 Err(RequestError::NoResponders { .. } | RequestError::Timeout { .. }) => {
                     misses = misses.map(|it| it + 1);

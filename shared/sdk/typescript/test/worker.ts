@@ -29,23 +29,26 @@ function effect(about: string) {
 
 const sleep = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms));
 
-worker.action<{ about: string }>('support.desk/handle', async ({ inputs: { about }, key, accept, signal }) => {
-  if (about === 'refused') throw new Failure('NO_SUCH_TICKET', 'there is no such ticket');
-  if (about === 'later') {
-    void sleep(500).then(() => worker.report(key, effect('later')));
-    return accept(60_000);
-  }
-  if (about === 'endless') {
-    effect('waiting');
-    await once(signal, 'abort');
-    throw new Failure('STOPPED', 'the handler stopped');
-  }
-  const done = effect(about);
-  if (about === 'circular') Object.assign(done, { self: done });
-  while (about.startsWith('busy') && !readFileSync(effects, 'utf8').includes('release')) await sleep(50);
-  if (about === 'slow') await sleep(1_500);
-  return done;
-});
+worker.action<{ about: string }>(
+  'support.desk/handle',
+  async ({ inputs: { about }, key, accept, signal }) => {
+    if (about === 'refused') throw new Failure('NO_SUCH_TICKET', 'there is no such ticket');
+    if (about === 'later') {
+      void sleep(500).then(() => worker.report(key, effect('later')));
+      return accept(60_000);
+    }
+    if (about === 'endless') {
+      effect('waiting');
+      await once(signal, 'abort');
+      throw new Failure('STOPPED', 'the handler stopped');
+    }
+    const done = effect(about);
+    if (about === 'circular') Object.assign(done, { self: done });
+    while (about.startsWith('busy') && !readFileSync(effects, 'utf8').includes('release')) await sleep(50);
+    if (about === 'slow') await sleep(1_500);
+    return done;
+  },
+);
 worker.action<{ amountMinor: number }>('support.desk/refund', ({ inputs }) =>
   effect(`refund ${inputs.amountMinor}`),
 );

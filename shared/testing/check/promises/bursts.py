@@ -27,12 +27,13 @@ async def result_of(client: Any, request: Request) -> str:
 
 
 def send_burst(route: Mcp, count: int) -> dict[Request, str]:
-    """Returns the text of each call's result."""
+    """Returns the text of each call's result or error."""
     requests = [Request(PERSON, f"{route.site.root}/data/burst/file-{next(numbers)}.txt", "tag") for _ in range(count)]
 
     async def send() -> list[str]:
         async with route.connect(PERSON, WAIT_S) as client:
-            return await asyncio.gather(*(result_of(client, it) for it in requests))
+            results = await asyncio.gather(*(result_of(client, it) for it in requests), return_exceptions=True)
+            return [it if isinstance(it, str) else repr(it) for it in results]
 
     return dict(zip(requests, asyncio.run(send()), strict=True))
 

@@ -26,7 +26,7 @@ def nothing_after_a_stop(table: Table) -> None:
         site.run("controlplane", "execution", "cancel", "--yes", "--owner", "ann")
         report = site.command("hold", "place", "--actor", "bob")["executions"]
         compare_report(table, held, report)
-        compare_report(table, revoked, site.revoke("rita")["executions"])
+        compare_report(table, revoked, site.command("user", "revoke", "rita")["executions"])
     for call in cancelled:
         until(partial(table.step, call, ENDED), f"{call} to end")
     for call in held:

@@ -120,9 +120,6 @@ class Deployment(Check, abc.ABC):
     def add_user(self, name: str, roles: list[str], *options: str) -> None:
         self.tokens[name] = self.command("user", "add", name, *(f"--role={it}" for it in roles), *options)["token"]
 
-    def revoke(self, name: str) -> Any:
-        return self.command("user", "revoke", name)
-
     def add_people(self, *options: str) -> None:
         self.add_user("host", ["agent-host"], *options)
         for name in PEOPLE:
@@ -299,9 +296,6 @@ class Services(Deployment):
         for number in range(REPLICAS):
             self.spawn(f"runner-{number}", ["controlplane", "service", "runner"], "the runner follows")
         until(lambda: len(self.command("status")["runners"] or []) == REPLICAS, "the runners to check in")
-
-    def revoke(self, name: str) -> Any:
-        return self.command("user", "revoke", name, "--principals", self.principals, "--workspace", WORKSPACE)
 
     def apply(self) -> list[str]:
         return ["controlplane", "apply", "--yes", "--key", self.key, f"--project={self.checkout}/controlplane.yaml"]

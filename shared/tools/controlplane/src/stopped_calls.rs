@@ -24,6 +24,9 @@ use terminal::screen::{Screen, count};
 /// The stop has already taken effect, so an overloaded API must not delay the command for longer.
 const TIMEOUT: Duration = Duration::from_secs(20);
 
+/// The pauses before each look at cancelled executions, which normally end at once.
+const SETTLE_PAUSES: [Duration; 2] = [Duration::ZERO, Duration::from_millis(200)];
+
 /// The number of executions that each group lists in the text.
 const LISTED_MAX: usize = 20;
 
@@ -36,6 +39,9 @@ pub struct Report {
     pub already_sent: Vec<ExecutionId>,
     /// Their calls ended although they were stopped.
     pub finished: Vec<ExecutionId>,
+    /// After a restore, such an execution can still end with an unknown outcome.
+    #[serde(skip)]
+    has_unfinished: bool,
 }
 
 /// The executions that a stop covers.
@@ -53,11 +59,16 @@ impl Report {
             Err(_) => Err("reading them takes too long".to_owned()),
         };
         // No step starts after its execution's cancellation, whereas a hold first has to reach the executors.
-        if matches!(covered, Covered::Cancelled(..))
-            && let Ok(report) = read().await
-            && report.already_sent.is_empty()
-        {
-            return Some(report);
+        if matches!(covered, Covered::Cancelled(..)) {
+            for pause in SETTLE_PAUSES {
+                tokio::time::sleep(pause).await;
+                match read().await {
+                    Ok(report) if !report.already_sent.is_empty() => break,
+                    Ok(report) if !report.has_unfinished => return Some(report),
+                    Ok(_) => {}
+                    Err(_) => break,
+                }
+            }
         }
         tokio::time::sleep(STOP_DELAY_MAX).await;
         let warn = |cause: &String| {
@@ -133,6 +144,7 @@ impl Report {
             item.status,
             Status::Running | Status::Paused | Status::Stopping
         );
+        self.has_unfinished |= !item.status.is_terminal();
         if item.status.is_terminal() {
             // It may have finished between the two lists.
             self.already_sent.retain(|it| *it != id);

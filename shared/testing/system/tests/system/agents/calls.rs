@@ -328,7 +328,11 @@ async fn a_cancelled_request_collects_no_result() {
 
 #[tokio::test]
 async fn a_call_that_completed_after_its_cancellation_becomes_stale_too() {
-    let office = Office::open().await;
+    let mut office = Office::open().await;
+    // Any other call would be told to stop.
+    office.edit("send", "effect", "irreversible");
+    office.upgrade();
+    office.restart_bridge().await;
     let (agent, patient) = (office.agent(0).await, office.patient_agent().await);
     let first = pending(&agent.call("office__send", json!({ "slow": true })).await);
     office.approve(&first);

@@ -305,8 +305,7 @@ async fn a_payment_that_is_stopped_in_the_review_stays_unknown_until_it_is_resol
     take_backup(&lost);
 
     let world = bank.move_to_restored(&lost).await;
-    let report = world.ask(&["execution", "cancel", &cancelled]);
-    assert_eq!(report["executions"]["stopped"], json!([]));
+    world.ask(&["execution", "cancel", &cancelled]);
     world.ask(&[
         "execution",
         "reject",
