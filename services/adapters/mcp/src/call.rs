@@ -383,7 +383,9 @@ impl Request {
             let api = self.api.clone();
             let id = record.execution_id;
             let request = self.request_id();
+            let allowance = self.requests.pacing.of(&self.api);
             let report = tokio::spawn(async move {
+                let _permit = allowance.reports.acquire().await;
                 requests::report(&api, id, CallerState::Collected, request).await
             });
             let _ = timeout(COLLECTION_WAIT, report).await;

@@ -88,7 +88,13 @@ pub(crate) async fn query(
         cursor,
         at_least: None,
     };
-    let page = api.call(OperationName::ActionList, &input).await;
+    let mut page = api.call(OperationName::ActionList, &input).await;
+    // Each call of a burst looks up its action. Other failures are reported at once.
+    if page.as_ref().is_err_and(|it| it.status() == Some(429)) {
+        page = api
+            .retry_while_busy(OperationName::ActionList, &input)
+            .await;
+    }
     page.map_err(|failure| protocol_error(&failure))
 }
 

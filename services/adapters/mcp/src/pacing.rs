@@ -12,6 +12,9 @@ use tokio::sync::Semaphore;
 /// Half of the concurrent requests that each service allows a principal, which can have other clients.
 const REQUESTS_MAX: usize = 64;
 
+/// Intake also receives the reports that results were collected.
+const REPORTS_MAX: usize = 32;
+
 /// The open feeds that the API allows a principal.
 const FEEDS_MAX: usize = 64;
 
@@ -21,6 +24,7 @@ pub struct Pacing(Mutex<BTreeMap<(WorkspaceId, PrincipalId), Weak<Allowance>>>);
 /// What one principal's calls in this process may have open at once.
 pub struct Allowance {
     pub submissions: Semaphore,
+    pub reports: Semaphore,
     pub queries: Semaphore,
     pub feeds: Arc<Semaphore>,
 }
@@ -35,6 +39,7 @@ impl Pacing {
         known.retain(|_, it| it.strong_count() > 0);
         let allowance = Arc::new(Allowance {
             submissions: Semaphore::new(REQUESTS_MAX),
+            reports: Semaphore::new(REPORTS_MAX),
             queries: Semaphore::new(REQUESTS_MAX),
             feeds: Arc::new(Semaphore::new(FEEDS_MAX)),
         });
