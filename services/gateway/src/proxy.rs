@@ -44,10 +44,6 @@ use crate::{
     upstreams::{RESPONSE_TIMEOUT, Upstreams},
 };
 
-/// The maximum number of concurrent connections. Each needs a second, upstream connection, and the usual limit is
-/// 1,024 open files per process.
-const CONNECTIONS_MAX: usize = 440;
-
 /// The timeout for each service's readiness check.
 const READY_TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -106,9 +102,9 @@ pub async fn serve(
         .with_state(gateway)
         .merge(own_routes);
     let bounds = ConnectionLimits {
-        connections_max: CONNECTIONS_MAX,
+        // Each forwarded request needs a second, upstream connection.
         files_per_connection: 2,
-        ..ConnectionLimits::default()
+        ..ConnectionLimits::for_agents()
     };
     server::serve(listener, tls, routes, stop, bounds).await;
 }

@@ -10,7 +10,7 @@ mod follow;
 
 use std::{sync::Arc, time::Duration};
 
-use client::{api::Api, failure::Failure};
+use client::{api::Api, failure::Failure, retry::retry_if_rate_limited};
 use contracts::{
     events::intake::CallerState,
     ids::{ExecutionId, Fingerprint},
@@ -88,8 +88,6 @@ pub struct Intent {
     pub mode: Option<Mode>,
     pub deduplication: Deduplication,
     pub wait_policy: WaitPolicy,
-    /// No later call overwrites a payment, and an agent that retries on errors would repeat it.
-    pub is_payment: bool,
 }
 
 /// How a repeated, identical request is treated.
@@ -167,7 +165,6 @@ impl Request {
             mode: None,
             deduplication: dedup,
             wait_policy: WaitPolicy::Tool,
-            is_payment: action.effect == Effect::Money || action.labels.contains("money"),
         })
         .await
     }
@@ -202,8 +199,9 @@ impl Request {
             include_summaries: None,
             at_least: None,
         };
-        match api
-            .call::<GetOutput>(OperationName::ExecutionGet, &input)
+        let allowance = self.allowance();
+        let _permit = allowance.queries.acquire().await;
+        match retry_if_rate_limited(|| api.call::<GetOutput>(OperationName::ExecutionGet, &input))
             .await
         {
             Ok(_) => Ok(Some(pinned)),
@@ -242,7 +240,7 @@ impl Request {
             fields.retain(|_, value| !value.is_null());
             fields.insert("draft".to_owned(), intent.draft);
         }
-        let allowance = self.requests.pacing.of(&self.api);
+        let allowance = self.allowance();
         let Some(permit) = self.await_submission(&allowance).await? else {
             return Ok(Outcome::Rejected(
                 "Nothing was run, because too many of your calls are being submitted. Try again."
@@ -287,8 +285,8 @@ impl Request {
             None => self.wait_for(id, intent.wait_policy, !is_joined).await?,
         };
         let is_repeated = is_joined || (key.is_some() && output.execution.collected_at.is_some());
-        let may_be_stale = is_joined && join == Some(Join::Always) && !intent.is_payment;
-        let replay = if may_be_stale && staleness::is_stale(&self.api, &output.execution).await {
+        let may_be_stale = is_joined && join == Some(Join::Always);
+        let replay = if may_be_stale && staleness::is_stale(&self.api, &output).await {
             Replay::Stale
         } else if is_repeated {
             Replay::Yes
@@ -320,15 +318,19 @@ impl Request {
         allowance: &'a Allowance,
     ) -> Result<Option<SemaphorePermit<'a>>, ErrorData> {
         let limit = if self.server_stop.is_some() {
-            requests::SUBMISSION_DELAY_MAX
+            requests::SUBMISSION_DELAY_MAX.saturating_sub(self.received.elapsed())
         } else {
             Duration::MAX
         };
         let acquiring = timeout(limit, allowance.submissions.acquire());
         let acquired = self.context.ct.run_until_cancelled(acquiring).await;
-        let acquired =
-            acquired.ok_or_else(|| ErrorData::internal_error("the request was cancelled", None))?;
-        Ok(acquired.ok().and_then(Result::ok))
+        let is_cancelled = self
+            .request_id()
+            .is_some_and(|it| self.requests.is_being_cancelled(&it));
+        match acquired {
+            Some(acquired) if !is_cancelled => Ok(acquired.ok().and_then(Result::ok)),
+            _ => Err(ErrorData::internal_error("the request was cancelled", None)),
+        }
     }
 
     /// Waits until the execution finishes or the wait times out, and returns its latest state. Fails if the caller
@@ -383,7 +385,7 @@ impl Request {
             let api = self.api.clone();
             let id = record.execution_id;
             let request = self.request_id();
-            let allowance = self.requests.pacing.of(&self.api);
+            let allowance = self.allowance();
             let report = tokio::spawn(async move {
                 let _permit = allowance.reports.acquire().await;
                 requests::report(&api, id, CallerState::Collected, request).await
@@ -413,7 +415,7 @@ impl Request {
             include_summaries: self.can_confirm().then_some(true),
             at_least,
         };
-        let allowance = self.requests.pacing.of(&self.api);
+        let allowance = self.allowance();
         let _permit = allowance.queries.acquire().await;
         let output = self
             .api
@@ -447,6 +449,11 @@ impl Request {
                 ErrorData::internal_error(message, None)
             }
         })
+    }
+
+    pub fn allowance(&self) -> Arc<Allowance> {
+        let caller = (self.api.workspace.clone(), self.api.principal.clone());
+        self.requests.pacing.of(caller)
     }
 
     fn wants_reports(&self) -> bool {

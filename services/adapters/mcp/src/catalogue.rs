@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use client::{api::Api, failure::Failure};
+use client::{api::Api, failure::Failure, retry::retry_if_rate_limited};
 use contracts::{
     canonical::Digest,
     ids::SkillKey,
@@ -88,13 +88,7 @@ pub(crate) async fn query(
         cursor,
         at_least: None,
     };
-    let mut page = api.call(OperationName::ActionList, &input).await;
-    // Each call of a burst looks up its action. Other failures are reported at once.
-    if page.as_ref().is_err_and(|it| it.status() == Some(429)) {
-        page = api
-            .retry_while_busy(OperationName::ActionList, &input)
-            .await;
-    }
+    let page = retry_if_rate_limited(|| api.call(OperationName::ActionList, &input)).await;
     page.map_err(|failure| protocol_error(&failure))
 }
 

@@ -155,22 +155,28 @@ impl AgentServer {
         arguments: Map<String, Value>,
     ) -> Result<CallToolResponse, ErrorData> {
         let Request { api, view, .. } = request;
+        let allowance = request.allowance();
         // The meaning of `_callId` and its variants depends on the current schema.
-        let cached = if may_have_call_id(&arguments) {
-            None
-        } else {
-            self.tools.get(api, view, name)
-        };
-        let found = match cached.clone() {
-            None => self.tools.refresh(api, view, name).await?,
-            cached => cached,
-        };
+        let is_cacheable = !may_have_call_id(&arguments);
+        let from_cache = || is_cacheable.then(|| self.tools.get(api, view, name))?;
+        let mut cached = from_cache();
+        let mut found = cached.clone();
+        if found.is_none() {
+            let _permit = allowance.queries.acquire().await;
+            // Another call of a burst may have looked it up meanwhile.
+            cached = from_cache();
+            found = match cached.clone() {
+                None => self.tools.refresh(api, view, name).await?,
+                cached => cached,
+            };
+        }
         let Some(mut tool) = found else {
             return Err(catalogue::unknown_tool(api, view, name).await);
         };
         check_call_id_spelling(&arguments, &tool.action.input)?;
         let outcome = request.call_action(&tool.action, arguments).await?;
         if cached.is_some() && !tool.was_used_for(&outcome) {
+            let _permit = allowance.queries.acquire().await;
             match self.tools.refresh(api, view, name).await {
                 Ok(Some(current)) => tool = current,
                 Ok(None) if outcome.has_no_plan() => {

@@ -146,10 +146,7 @@ async fn authenticate(
 ) -> Response {
     let check_token = || endpoint.identities.refresh(&client, token);
     let handled = async {
-        let mut api = match endpoint.identities.get(&client, token) {
-            Some(known) => known,
-            None => check_token().await?,
-        };
+        let mut api = endpoint.identities.get(&client, token).await?;
         let Some((request, control)) = inspect(request).await else {
             return Ok((StatusCode::BAD_REQUEST, "the request body is incomplete").into_response());
         };
@@ -325,6 +322,6 @@ pub async fn serve(
         format!("serving agents at {url}")
     });
     let routes = endpoint.routes(stop.clone());
-    server::serve(listener, tls, routes, stop, ConnectionLimits::default()).await;
+    server::serve(listener, tls, routes, stop, ConnectionLimits::for_agents()).await;
     Ok(())
 }

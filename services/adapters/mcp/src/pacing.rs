@@ -5,8 +5,6 @@ use std::{
     sync::{Arc, Mutex, PoisonError, Weak},
 };
 
-use client::api::Api;
-use contracts::ids::{PrincipalId, WorkspaceId};
 use tokio::sync::Semaphore;
 
 /// Half of the concurrent requests that each service allows a principal, which can have other clients.
@@ -18,10 +16,10 @@ const REPORTS_MAX: usize = 32;
 /// The open feeds that the API allows a principal.
 const FEEDS_MAX: usize = 64;
 
-#[derive(Default)]
-pub struct Pacing(Mutex<BTreeMap<(WorkspaceId, PrincipalId), Weak<Allowance>>>);
+/// The allowances of the callers that have open requests.
+pub struct Pacing<Caller>(Mutex<BTreeMap<Caller, Weak<Allowance>>>);
 
-/// What one principal's calls in this process may have open at once.
+/// What one caller's requests in this process may have open at once.
 pub struct Allowance {
     pub submissions: Semaphore,
     pub reports: Semaphore,
@@ -29,11 +27,16 @@ pub struct Allowance {
     pub feeds: Arc<Semaphore>,
 }
 
-impl Pacing {
-    pub fn of(&self, api: &Api) -> Arc<Allowance> {
+impl<Caller> Default for Pacing<Caller> {
+    fn default() -> Self {
+        Self(Mutex::default())
+    }
+}
+
+impl<Caller: Ord> Pacing<Caller> {
+    pub fn of(&self, caller: Caller) -> Arc<Allowance> {
         let mut known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        let key = (api.workspace.clone(), api.principal.clone());
-        if let Some(allowance) = known.get(&key).and_then(Weak::upgrade) {
+        if let Some(allowance) = known.get(&caller).and_then(Weak::upgrade) {
             return allowance;
         }
         known.retain(|_, it| it.strong_count() > 0);
@@ -43,7 +46,7 @@ impl Pacing {
             queries: Semaphore::new(REQUESTS_MAX),
             feeds: Arc::new(Semaphore::new(FEEDS_MAX)),
         });
-        known.insert(key, Arc::downgrade(&allowance));
+        known.insert(caller, Arc::downgrade(&allowance));
         allowance
     }
 }

@@ -213,7 +213,6 @@ async fn submit(
         mode,
         deduplication: dedup,
         wait_policy: WaitPolicy::Plan,
-        is_payment: false,
     };
     respond(request, request.submit(intent).await?, false)
 }

@@ -2,13 +2,17 @@
 //!
 //! The log records the ID of each request, so any replica can handle a cancellation or the end of a session.
 
-use std::{sync::LazyLock, time::Duration};
+use std::{
+    collections::BTreeSet,
+    sync::{Arc, LazyLock, Mutex, MutexGuard, PoisonError},
+    time::Duration,
+};
 
 use client::{api::Api, failure::Failure, retry::RetryLimits, secrets::random_secret};
 use contracts::{
     canonical::Digest,
     events::intake::CallerState,
-    ids::{ExecutionId, Fingerprint},
+    ids::{ExecutionId, Fingerprint, PrincipalId, WorkspaceId},
     operations::{
         bounds::LIMIT_MAX,
         execution::{CallerReportInput, CallerReportOutput, CancelInput, CancelOutput, ListOutput},
@@ -22,7 +26,7 @@ use serde::{Serialize, de::DeserializeOwned};
 use serde_json::{Value, json};
 use tokio::{
     sync::{oneshot, watch},
-    time::timeout,
+    time::{Instant, timeout},
 };
 
 use crate::{
@@ -34,14 +38,19 @@ use crate::{
 /// The maximum length of a recorded cancellation reason.
 const REASON_CHARS_MAX: usize = 200;
 
-/// The pauses between the searches for a cancelled request. A cancellation can overtake the submission of its call.
-const SEARCH_PAUSES_MS: [u64; 7] = [50, 100, 200, 400, 1000, 2000, 6000];
+/// The first and the longest pause between the searches for a cancelled request. A cancellation can overtake the submission
+/// of its call.
+const SEARCH_PAUSE_MIN: Duration = Duration::from_millis(50);
+const SEARCH_PAUSE_MAX: Duration = Duration::from_secs(1);
+
+/// How long the searches last. No submission is delayed for that long.
+const SEARCH_DURATION: Duration = SUBMISSION_DELAY_MAX.saturating_add(Duration::from_secs(5));
 
 /// How long an exit waits for cancellations. Most clients kill their server sooner.
 const EXIT_DELAY_MAX: Duration = Duration::from_secs(10);
 
-/// How long a submission may be delayed, if its cancellation can reach another replica. The searches last longer.
-pub const SUBMISSION_DELAY_MAX: Duration = Duration::from_secs(8);
+/// How long a submission over HTTP may be delayed. Most clients time out after a minute.
+pub const SUBMISSION_DELAY_MAX: Duration = Duration::from_secs(45);
 
 /// The key of one principal's session.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -79,7 +88,9 @@ pub struct Requests {
     pub asked: Asked,
     pub(crate) rejected_answers: RejectedAnswers,
     pub(crate) sessions: Sessions,
-    pub(crate) pacing: Pacing,
+    pub(crate) pacing: Pacing<(WorkspaceId, PrincipalId)>,
+    /// The requests whose cancellation is searching the log. One that is still waiting here is then not submitted.
+    searched: Arc<Mutex<BTreeSet<Fingerprint>>>,
     /// Each cancellation in progress holds a receiver.
     is_exiting: watch::Sender<bool>,
 }
@@ -118,6 +129,8 @@ impl Requests {
             "the MCP client cancelled the call: {}",
             truncate::chars(reason, REASON_CHARS_MAX)
         );
+        let searched = Arc::clone(&self.searched);
+        lock(&searched).insert(request.clone());
         let (has_tried, first_attempt) = oneshot::channel::<()>();
         let mut is_exiting = self.is_exiting.subscribe();
         tokio::spawn(async move {
@@ -128,20 +141,20 @@ impl Requests {
             };
             let mut result = attempt().await;
             drop(has_tried);
-            for pause in SEARCH_PAUSES_MS {
-                if result != Ok(false) {
-                    break;
-                }
-                let is_last = timeout(Duration::from_millis(pause), is_exiting.wait_for(|it| *it))
-                    .await
-                    .is_ok();
+            let (started, mut pause) = (Instant::now(), SEARCH_PAUSE_MIN);
+            let mut is_last = false;
+            while result == Ok(false) && !is_last && started.elapsed() < SEARCH_DURATION {
+                is_last = timeout(pause, is_exiting.wait_for(|it| *it)).await.is_ok();
+                pause = (pause * 2).min(SEARCH_PAUSE_MAX);
                 result = attempt().await;
-                if is_last {
-                    break;
-                }
             }
+            lock(&searched).remove(&request);
         });
         let _ = first_attempt.await;
+    }
+
+    pub fn is_being_cancelled(&self, request: &Fingerprint) -> bool {
+        lock(&self.searched).contains(request)
     }
 
     /// Lets the cancellations in progress finish before the process exits.
@@ -149,6 +162,10 @@ impl Requests {
         self.is_exiting.send_replace(true);
         let _ = timeout(EXIT_DELAY_MAX, self.is_exiting.closed()).await;
     }
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// Cancels the execution that a request has started. One that it has only joined continues. Returns whether there was one.

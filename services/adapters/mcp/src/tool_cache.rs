@@ -53,7 +53,6 @@ impl ToolCache {
         name: &str,
     ) -> Result<Option<Arc<KnownTool>>, ErrorData> {
         let key = key(api, view, name);
-        self.entries().remove(&key);
         let tool = catalogue::find(api, view, name).await?.and_then(|action| {
             let has_output_schema = tools::tool(view, &action)?.output_schema.is_some();
             Some(Arc::new(KnownTool {
@@ -62,6 +61,7 @@ impl ToolCache {
             }))
         });
         let mut entries = self.entries();
+        entries.remove(&key);
         if entries.len() >= ENTRIES_MAX {
             entries.clear();
         }

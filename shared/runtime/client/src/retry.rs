@@ -79,6 +79,18 @@ impl Api {
     }
 }
 
+/// Repeats `attempt` if it is first rejected by a rate limit, as the lookups of a burst can be. An outage is reported at once.
+pub async fn retry_if_rate_limited<T, A: Future<Output = Result<T, Failure>>>(
+    attempt: impl Fn() -> A,
+) -> Result<T, Failure> {
+    match attempt().await {
+        Err(failure) if failure.status() == Some(429) => {
+            RetryLimits::WHILE_BUSY.retry(attempt, |_, _| {}).await
+        }
+        result => result,
+    }
+}
+
 /// The delays between attempts, which double up to a maximum.
 pub struct Backoff(Duration);
 

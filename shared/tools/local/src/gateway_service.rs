@@ -114,7 +114,7 @@ pub async fn run(
         // It must know whether its session key is right before it answers a client.
         stop.run_until_cancelled(handle.catch_up(0)).await;
         let listener = listen(&settings).await?;
-        let limits = ConnectionLimits::default();
+        let limits = ConnectionLimits::for_agents();
         server::serve(listener, settings.tls.clone(), routes, stop.clone(), limits).await;
         Ok(())
     };

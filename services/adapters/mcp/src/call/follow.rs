@@ -65,7 +65,7 @@ impl<'a> Follower<'a> {
             id,
             policy,
             becomes_task: started_execution && request.supports_tasks(),
-            items: feed_items(&request.api, request.requests.pacing.of(&request.api), id).boxed(),
+            items: feed_items(&request.api, request.allowance(), id).boxed(),
             position: None,
             reported: f64::NEG_INFINITY,
             relayed: None,

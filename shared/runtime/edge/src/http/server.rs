@@ -70,6 +70,16 @@ impl Default for ConnectionLimits {
     }
 }
 
+impl ConnectionLimits {
+    /// Returns the limits of an address that serves MCP, where each waiting call keeps a connection open.
+    pub fn for_agents() -> Self {
+        Self {
+            connections_max: 4000,
+            ..Self::default()
+        }
+    }
+}
+
 /// Serves until `shutdown` is cancelled, then gives in-flight requests time to finish.
 pub async fn serve(
     listener: TcpListener,

@@ -3,7 +3,9 @@
 pub mod batches;
 pub mod budgets;
 pub mod calls;
+mod cancellations;
 pub mod client_sign_in;
+mod lost_bridge;
 pub mod plans;
 pub mod rate_limits;
 pub mod submit_and_wait;

@@ -1,13 +1,9 @@
 //! Accepts connections and decides whether each is within the limits. Connections beyond a limit are accepted too,
 //! so that their clients get an error instead of waiting in the kernel's queue.
 
-use std::{
-    fs::{self, File},
-    io,
-    sync::Arc,
-    time::Duration,
-};
+use std::{fs::File, io, sync::Arc, time::Duration};
 
+use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use tokio::{
     net::{TcpListener, TcpStream},
     sync::{OwnedSemaphorePermit, Semaphore, watch},
@@ -55,7 +51,8 @@ pub(super) struct Acceptor {
 
 impl Acceptor {
     pub fn new(listener: TcpListener, limits: ConnectionLimits) -> Self {
-        let files_max = open_files_max();
+        let connections = limits.connections_max + EXCESS_MAX + RESERVED_CONNECTIONS;
+        let files_max = raise_open_files_max(connections * limits.files_per_connection);
         let possible = files_max.unwrap_or(usize::MAX) / limits.files_per_connection.max(1);
         let available = possible
             .saturating_sub(RESERVED_CONNECTIONS)
@@ -168,11 +165,16 @@ impl Acceptor {
     }
 }
 
-/// Returns the soft limit on open files. Known only on Linux.
-fn open_files_max() -> Option<usize> {
-    let limits = fs::read_to_string("/proc/self/limits").ok()?;
-    let (_, values) = limits.split_once("Max open files")?;
-    values.split_whitespace().next()?.parse().ok()
+/// Raises the soft limit on open files to `needed`, as far as the hard limit allows. Returns the limit, if there is one.
+fn raise_open_files_max(needed: usize) -> Option<usize> {
+    let Rlimit { current, maximum } = getrlimit(Resource::Nofile);
+    let raised = (needed as u64).min(maximum.unwrap_or(u64::MAX));
+    if current? < raised {
+        let current = Some(raised);
+        // If the system does not allow it, the connection limit is lowered instead.
+        let _ = setrlimit(Resource::Nofile, Rlimit { current, maximum });
+    }
+    getrlimit(Resource::Nofile).current?.try_into().ok()
 }
 
 fn is_connection_error(error: &io::Error) -> bool {

@@ -229,6 +229,37 @@ async fn a_replayed_result_is_stale_after_other_writes() {
 }
 
 #[tokio::test]
+async fn a_payment_or_a_message_is_never_stale() {
+    let mut office = Office::open().await;
+    let (agent, patient) = (office.agent(0).await, office.patient_agent().await);
+    for (effect, arguments) in [
+        ("external", json!({ "to": "bob@example.com" })),
+        ("money", json!({ "body": "invoice 7" })),
+    ] {
+        if effect == "money" {
+            office.edit("send", "effect", effect);
+            office.upgrade();
+            office.restart_bridge().await;
+        }
+        let plan = json!({ "steps": [{ "id": "a", "uses": "office__send", "with": arguments }] });
+        let call = pending(&agent.call("office__send", arguments.clone()).await);
+        let planned = pending(&agent.submit_plan("Send", &plan).await);
+        for execution in [&call, &planned] {
+            office.approve(execution);
+            office.world.watch(execution).exits(0);
+        }
+        office.wait_until_listed(id(&patient.call("office__set", json!({})).await));
+
+        let called_again = patient.call("office__send", arguments).await;
+        let planned_again = patient.submit_plan("Send", &plan).await;
+        for (again, first) in [(called_again, call), (planned_again, planned)] {
+            assert_eq!(id(&again), first);
+            assert_status(&again, "completed");
+        }
+    }
+}
+
+#[tokio::test]
 async fn a_call_that_was_submitted_earlier_and_ran_later_makes_a_replay_stale() {
     let office = Office::open().await;
     let (agent, patient) = (office.agent(0).await, office.patient_agent().await);
@@ -329,7 +360,7 @@ async fn a_cancelled_request_collects_no_result() {
 #[tokio::test]
 async fn a_call_that_completed_after_its_cancellation_becomes_stale_too() {
     let mut office = Office::open().await;
-    // Any other call would be told to stop.
+    // The tool of any other call would receive the cancellation.
     office.edit("send", "effect", "irreversible");
     office.upgrade();
     office.restart_bridge().await;

@@ -113,7 +113,14 @@ async fn assert_only_new_calls_fail(code: Option<Code>) {
 
     let kept = pending(&agent.call("office__send", json!({ "to": "b" })).await);
 
-    for operation in ["action.list", "intent.submit"] {
+    // A lookup waits for a rate limit, so that a burst of calls does not fail.
+    let failing: &[&str] = if code == Some(Code::RateLimited) {
+        limiter.reject_next("action.list");
+        &["intent.submit"]
+    } else {
+        &["action.list", "intent.submit"]
+    };
+    for operation in failing {
         limiter.reject_next(operation);
         let failed = agent
             .request("tools/call", json!({ "name": "office__set" }))

@@ -236,7 +236,7 @@ async fn rejects_and_recovers(address: SocketAddr, connections: usize, limit: &s
 #[tokio::test]
 async fn connections_beyond_a_limit_are_rejected_with_that_limit() {
     let root = directory();
-    let script = r#"ulimit -Sn 192 && exec "$@""#;
+    let script = r#"ulimit -n 192 && exec "$@""#;
     let up = spawn_up(&["sh"], script, root.path(), &root.path().join("up.log"));
     up.line("\"topic\":\"up\"").await;
     let data = data_in(root.path());

@@ -104,7 +104,7 @@ async fn the_source_of_a_standing_approval_is_kept_until_that_ends() {
 async fn an_erased_write_still_makes_an_earlier_result_stale() {
     let mut office = office().await;
     let (agent, mut last) = (office.agent(0).await, String::new());
-    let mail = |body: &str| json!({ "to": "bob@example.com", "body": body });
+    let mail = |body: &str| json!({ "body": body });
     for body in ["one", "two"] {
         last = pending(&agent.call("office__send", mail(body)).await);
         agent.wait_until_blocked(&last).await;
