@@ -8,7 +8,7 @@
 //! * [`capacity`]: claims and releases the slots of concurrency limits
 //! * [`lookups`]: what a step's next event depends on outside its execution, from [`backup`], [`repeats`] and [`sessions`]
 //! * [`server_queue`]: waits for a call's turn at its MCP server
-//! * [`cancelling`]: tells running tools to stop
+//! * [`cancelling`]: forwards cancellations to running tools
 //! * [`batches`]: keeps the cost of a long batch linear
 //! * [`sending`]: dispatches the effect of a stored start event
 //! * [`outcomes`]: stores the outcomes of attempts
@@ -150,7 +150,7 @@ struct Driver<'a> {
     capacity: capacity::Capacity,
     lookups: lookups::Lookups,
     guarded: repeats::Guarded,
-    /// The steps whose tools this driver has told to stop.
+    /// The steps whose cancellation this driver has forwarded.
     cancelled_calls: BTreeSet<StepId>,
     aggregate: AggregateId,
     execution: Tracked<Execution>,

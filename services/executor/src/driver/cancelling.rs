@@ -1,4 +1,4 @@
-//! Tells the tools of a cancelled execution to stop, whichever process has called them.
+//! Forwards an execution's cancellation to its running tools, whichever process has called them.
 //!
 //! The outcome still comes from the call's own reply. A worker that misses the message finishes the call.
 

@@ -183,6 +183,7 @@ pub struct ExecutionRow {
     pub measures: BTreeMap<String, i64>,
     /// The IDs of the caller's requests, each after a space. Absent once the execution has finished.
     pub requests: Option<String>,
+    pub drafter: Option<contracts::ids::PrincipalId>,
     pub approvals: Vec<ApprovalRow>,
 }
 
@@ -356,6 +357,7 @@ impl ExecutionRow {
             has_secrets: !secrets.is_empty(),
             measures: BTreeMap::new(),
             requests: requests.filter(|_ids| !state.is_finished()),
+            drafter: state.drafted_by.as_ref().map(|it| it.id.clone()),
             approvals: approvals.collect(),
         }
     }

@@ -61,8 +61,8 @@ static UPSERT_EXECUTIONS: LazyLock<ChunkedStatement> = LazyLock::new(|| {
         "INSERT OR FAIL INTO executions (workspace, id, version, status, verdict, risk_tier, \
          requires_approval, waiting, waits, actor, via, channel, text, text_folded, plan_hash, \
          error_code, mode, created_at, updated_at, schedule, scheduled_at, name_since, task, has_secrets, \
-         measures, requests)",
-        26,
+         measures, requests, drafter)",
+        27,
         "ON CONFLICT (workspace, id) DO UPDATE SET version = excluded.version, \
          status = excluded.status, verdict = excluded.verdict, \
          risk_tier = excluded.risk_tier, requires_approval = excluded.requires_approval, \
@@ -70,7 +70,7 @@ static UPSERT_EXECUTIONS: LazyLock<ChunkedStatement> = LazyLock::new(|| {
          error_code = excluded.error_code, mode = excluded.mode, updated_at = excluded.updated_at, \
          text = excluded.text, text_folded = excluded.text_folded, has_secrets = excluded.has_secrets, \
          task = coalesce(excluded.task, executions.task), measures = excluded.measures, \
-         requests = excluded.requests \
+         requests = excluded.requests, drafter = excluded.drafter \
          WHERE excluded.version > executions.version OR excluded.status = 'corrupt'",
     )
 });
@@ -373,7 +373,8 @@ impl Write<'_> {
                     .bind(record.task_id.map(|id| id.to_string()))
                     .bind(row.has_secrets)
                     .bind(serde_json::to_string(&row.measures)?)
-                    .bind(&row.requests);
+                    .bind(&row.requests)
+                    .bind(row.drafter.as_ref().map(ToString::to_string));
             }
             query.execute(&mut *self.transaction).await?;
         }

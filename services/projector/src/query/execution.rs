@@ -293,6 +293,8 @@ fn build_filter(principal: &Principal, input: ListInput) -> ExecutionFilter {
         actor: input.actor_id,
         actor_or_via: None,
         principal: input.owner_id,
+        revoked: None,
+        drafter: input.drafter_id,
         owner: ownership::limit(principal, OperationName::ExecutionList).cloned(),
         channel: input.channel_key,
         schedule: input.schedule_id,

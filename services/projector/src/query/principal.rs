@@ -121,7 +121,7 @@ async fn work(
     };
     reader.visit_approvals(workspace, now, visit).await?;
     let unfinished = ExecutionFilter {
-        owner: Some(owner.clone()),
+        revoked: Some(owner.clone()),
         ..ExecutionFilter::unfinished(workspace.clone())
     };
     let executions = reader.executions(&unfinished, PageStart::Offset(0), WORK_ITEMS_MAX, false);

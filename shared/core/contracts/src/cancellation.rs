@@ -8,7 +8,7 @@ pub const SUBJECT_TOKEN: &str = "cancel";
 /// The header with the time at which the executor sent a call, in milliseconds since 1970.
 pub const SENT_AT_HEADER: &str = "Cp-Sent-At";
 
-/// Tells a worker to stop an attempt, or not to start it.
+/// Requests that a worker stop an attempt, or not start it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Cancellation {

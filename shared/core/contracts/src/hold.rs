@@ -161,7 +161,16 @@ impl Hold {
     pub fn label(&self) -> String {
         self.scope.label(self.revocation)
     }
+
+    /// Returns whether `restore --drill` has placed this hold.
+    pub fn is_drill(&self) -> bool {
+        let reason = self.reason.as_deref().unwrap_or_default();
+        self.scope == HoldScope::Restore && reason.starts_with(DRILL_REASON)
+    }
 }
+
+/// How the reason of a drill's hold begins.
+pub const DRILL_REASON: &str = "this is a drill";
 
 /// The steps of an execution that are waiting for a hold to be lifted.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]

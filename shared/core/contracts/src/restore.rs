@@ -14,6 +14,9 @@ pub struct Restore {
     pub restored_at: Timestamp,
     /// The end of the log in the backup.
     pub cut: Positions,
+    /// True if the original keeps running, and this log is only a copy for a test.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_drill: bool,
 }
 
 impl Restore {

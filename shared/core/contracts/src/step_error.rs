@@ -110,7 +110,7 @@ step_errors! {
     ToolBrokeOff = "TOOL_BROKE_OFF", MayBeRunning, Transient;
     /// The tool reported an error, perhaps after its effect.
     ToolFailed = "TOOL_FAILED", Ended, Permanent;
-    /// The tool was told to stop, and did not report a result.
+    /// The tool received a cancellation, and did not report a result.
     ToolCancelled = "TOOL_CANCELLED", MayBeRunning, Permanent;
     /// The session in which the call was approved or queued is gone. An approved step needs approval again.
     SessionLost = "SESSION_LOST", NotDone, Transient;

@@ -420,11 +420,20 @@ impl RepeatedCall {
     pub fn describe(self) -> String {
         format!(
             "{}, so declared steps and standing approvals do not apply",
-            self.describe_earlier()
+            self.describe_earlier("an identical call")
         )
     }
 
-    pub fn describe_earlier(self) -> String {
+    /// Describes the repetition of an effect, with or without a task.
+    pub fn describe_guard(self) -> String {
+        format!(
+            "{}, so repeating it requires approval",
+            self.describe_earlier("a call with the same effect")
+        )
+    }
+
+    /// `call` refers to an earlier single call.
+    fn describe_earlier(self, call: &str) -> String {
         let subject = if self.outcome == RepeatedOutcome::Unresolved {
             "an earlier payment"
         } else if self.outcome == RepeatedOutcome::Retried {
@@ -434,7 +443,7 @@ impl RepeatedCall {
         } else if self.outcome == RepeatedOutcome::Paid {
             "another call"
         } else {
-            "an identical call"
+            call
         };
         let outcome = match self.outcome {
             RepeatedOutcome::Rejected => "was rejected",

@@ -10,7 +10,7 @@ use contracts::{
         intake::{HoldLifted, HoldPlaced},
     },
     facts::Actor,
-    hold::{Hold, HoldScope},
+    hold::{DRILL_REASON, Hold, HoldScope},
     ids::{SkillKey, WorkspaceId},
     record::{Head, RecordedEvent},
     restore::Restore,
@@ -88,10 +88,16 @@ pub fn place(
 
 /// Records a restore. Its hold replaces that of an earlier restore.
 pub fn place_for_restore(restore: &Restore, by: &Actor) -> Vec<Event> {
-    let reason = format!(
-        "restored from a backup taken at {}: review the unfinished work, which may have run or been stopped since",
-        restore.backup_taken_at
-    );
+    let taken_at = restore.backup_taken_at;
+    let reason = if restore.is_drill {
+        format!(
+            "{DRILL_REASON}, restored from a backup taken at {taken_at}: if you lift this hold, the copy calls its tools as well as the original"
+        )
+    } else {
+        format!(
+            "restored from a backup taken at {taken_at}: review the unfinished work, which may have run or been stopped since"
+        )
+    };
     let placed = HoldPlaced {
         scope: HoldScope::Restore,
         by: by.clone(),

@@ -35,7 +35,7 @@ use contracts::{
 };
 
 pub use self::review::{approval, open_approvals};
-use crate::execution::{Execution, ExecutionState, Stage, Stop, intake, running};
+use crate::execution::{Execution, ExecutionState, Stage, Step, Stop, intake, running};
 
 /// The failure code of an execution with a corrupt history.
 pub const CORRUPT: &str = "AGGREGATE_CORRUPT";
@@ -248,12 +248,13 @@ fn failure(known: &ExecutionState) -> Option<Failure> {
                     rollback::describe_failed_compensation(known),
                     Some(stop.message.clone()),
                     describe_late_successes(known),
+                    describe_unrecorded_calls(known, stop),
                 ];
                 Some(parts.into_iter().flatten().collect::<Vec<_>>().join("; "))
             },
             step_id: stop.step.clone(),
             by_restore: (stop.code == FailureCode::Cancelled)
-                .then_some(known.is_cancelled_by_restore),
+                .then_some(known.is_cancelled_by_restore || may_have_unrecorded_calls(known)),
         }),
         Stage::Rejected {
             cause, findings, ..
@@ -287,6 +288,21 @@ fn describe_late_successes(known: &ExecutionState) -> Option<String> {
     let late: Vec<_> = late.map(|(id, _)| format!("`{id}`")).collect();
     (!late.is_empty())
         .then(|| format!("a late report confirmed the success of {}", late.join(", ")))
+}
+
+/// Returns whether a restored execution can have made calls for which it has no steps that could show this.
+fn may_have_unrecorded_calls(known: &ExecutionState) -> bool {
+    let has_unfinished_batch = |steps: &BTreeMap<StepId, Step>| {
+        steps
+            .values()
+            .any(|it| it.batch.is_some() && it.output().is_none())
+    };
+    known.is_under_review && known.steps().is_none_or(has_unfinished_batch)
+}
+
+fn describe_unrecorded_calls(known: &ExecutionState, stop: &Stop) -> Option<String> {
+    (stop.code != FailureCode::StepFailed && may_have_unrecorded_calls(known))
+        .then(|| contracts::wording::CANCELLED_BY_RESTORE.to_owned())
 }
 
 /// Returns the holds that block steps. None are reported while the run is paused.

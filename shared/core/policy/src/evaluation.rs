@@ -316,11 +316,12 @@ pub(crate) fn verdict_from_ruling(
     }
     let mut approval = None;
     if verdict == Verdict::Assist {
-        let deferred = deferred_asks(engine, ruling, tier).into_iter();
+        let is_escalated = tier >= RiskTier::High || step.requires_approval;
+        let deferred = deferred_asks(engine, ruling, is_escalated).into_iter();
         reasons.extend(
             deferred.map(|id| format!("{} determines who approves", engine.name_policy(id))),
         );
-        match approval_rule(engine, facts, ruling, tier) {
+        match approval_rule(engine, facts, ruling, tier, is_escalated) {
             Ok(rule) => approval = Some(rule),
             Err(error) => {
                 verdict = Verdict::Blocked;
@@ -434,8 +435,9 @@ fn approval_rule(
     facts: &Facts,
     ruling: &Ruling,
     tier: RiskTier,
+    is_escalated: bool,
 ) -> Result<contracts::facts::ApprovalRule, approval::UnsatisfiableApproval> {
-    let deferred = deferred_asks(engine, ruling, tier);
+    let deferred = deferred_asks(engine, ruling, is_escalated);
     let settled = || {
         ruling
             .definite
@@ -457,15 +459,16 @@ fn approval_rule(
     Ok(rule)
 }
 
-/// Returns the `ask` rules that name the approvers of a high-risk call which an `allow` matches. Without them, any approver
-/// could release the largest payments, while smaller ones need the people whom a rule names.
-fn deferred_asks<'r>(engine: &Engine, ruling: &'r Ruling, tier: RiskTier) -> Vec<&'r String> {
+/// Returns the `ask` rules that name the approvers of an escalated call: one that requires approval although an `allow` matches
+/// it, because it is high-risk or a repetition. Without them, any approver could release the largest payments, while smaller ones
+/// need the people whom a rule names.
+fn deferred_asks<'a>(engine: &Engine, ruling: &'a Ruling, is_escalated: bool) -> Vec<&'a String> {
     let annotations = |id: &String| engine.policies.get(id).map(|it| &it.annotations);
     let mut deciding = ruling
         .definite
         .union(&ruling.constraining)
         .filter_map(annotations);
-    if tier < RiskTier::High || deciding.any(|it| it.approvers.is_some()) {
+    if !is_escalated || deciding.any(|it| it.approvers.is_some()) {
         return Vec::new();
     }
     let is_specific = |id: &&String| {
@@ -481,7 +484,7 @@ pub(crate) fn unsatisfiable_approval(
     ruling: &Ruling,
     tier: RiskTier,
 ) -> Option<String> {
-    let error = approval_rule(engine, facts, ruling, tier).err()?;
+    let error = approval_rule(engine, facts, ruling, tier, tier >= RiskTier::High).err()?;
     Some(describe_unsatisfiable(engine, ruling, &error))
 }
 

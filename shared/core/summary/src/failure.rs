@@ -77,7 +77,7 @@ fn describe(code: &str) -> (&'static str, Message) {
         E::Restored => ("A restore may have lost the record of this call", Omit),
         E::CalledOff => ("The request stopped while the call was being sent", Omit),
         E::CallLate => ("The call reached the tool too late to start", Omit),
-        E::ToolCancelled => ("The tool was told to stop", Omit),
+        E::ToolCancelled => ("The tool received a cancellation", Omit),
         E::SessionLost => (
             "The tool has lost the session in which the call was made",
             Omit,

@@ -929,7 +929,7 @@ export interface CallReportInput {
     executionId: string;
     /**
      * For a failed call: `false` if it certainly had no effect, so that it can be repeated. By default, the action's
-     * effect decides: only a payment, a message or an irreversible call may have been done.
+     * effect decides: the outcome is unknown only for a payment, a message or an irreversible call.
      */
     mayHaveBeenDone?: boolean;
     outcome: ReportedOutcome;
@@ -1241,6 +1241,8 @@ export interface Restore {
     backupTakenAt: string;
     /** The end of the log in the backup. */
     cut: string;
+    /** True if the original keeps running, and this log is only a copy for a test. */
+    isDrill?: boolean;
     /** Also identifies the epoch that the restore began. */
     restoredAt: string;
 }
@@ -1385,8 +1387,8 @@ export interface ExecutionCallerReportOutput {
     status: Status;
 }
 /**
- * `controlPlane.execution.cancel`: Cancels an execution. No new steps start. Running tools are told to stop, but
- * payments and irreversible calls finish.
+ * `controlPlane.execution.cancel`: Cancels an execution. No new steps start. Running calls are cancelled, but payments
+ * and irreversible calls finish.
  */
 export interface ExecutionCancelInput {
     /** The acting principal. Specifying anyone other than the caller requires the `act-as` grant. */
@@ -1517,7 +1519,7 @@ export interface Actor {
 }
 /** The reason an execution did not complete. */
 export interface Failure {
-    /** For a cancellation, whether the restore of a backup caused it. Steps may then have run without a record. */
+    /** For a cancellation, whether steps may have run without a record, because a backup was restored. */
     byRestore?: boolean;
     /** The error code from `execution.failed`, or the cause of the plan's rejection. */
     code: string;
@@ -1918,6 +1920,8 @@ export interface ExecutionListInput {
      * requests do not cause items to be repeated or skipped.
      */
     cursor?: string;
+    /** Filters by the external planner that drafted the plan. */
+    drafterId?: string;
     /** Filters by the `errorCode` of failed or rejected executions. */
     errorCode?: string | string[];
     /** Filters by execution ID. The other filters still apply. */

@@ -1,6 +1,6 @@
 //! What a hold, a revocation or a cancellation has achieved, read from the executions afterwards.
 
-use std::time::Duration;
+use std::{collections::BTreeSet, time::Duration};
 
 use client::{api::Api, calls, failure::Failure};
 use contracts::{
@@ -42,13 +42,15 @@ pub struct Report {
     /// After a restore, such an execution can still end with an unknown outcome.
     #[serde(skip)]
     has_unfinished: bool,
+    #[serde(skip)]
+    seen: BTreeSet<ExecutionId>,
 }
 
 /// The executions that a stop covers.
 pub enum Covered<'a> {
     Cancelled(&'a [ExecutionId], Option<&'a Positions>),
-    /// A filter of `execution.list`, and the time of the hold or the revocation.
-    Held(Value, Timestamp),
+    /// Filters of `execution.list`, and the time of the hold or the revocation.
+    Held(Vec<Value>, Timestamp),
 }
 
 impl Report {
@@ -90,18 +92,20 @@ impl Report {
                     report.add_all(api, filter).await?;
                 }
             }
-            Covered::Held(filter, since) => {
-                let mut unfinished = filter.clone();
-                set(&mut unfinished, "statuses", json!(Status::UNFINISHED));
-                report.add_all(api, unfinished).await?;
-                let mut ended = filter.clone();
-                set(
-                    &mut ended,
-                    "statuses",
-                    json!([Status::Completed, Status::Failed]),
-                );
-                set(&mut ended, "updatedFrom", json!(since));
-                report.add_all(api, ended).await?;
+            Covered::Held(filters, since) => {
+                for filter in filters {
+                    let mut unfinished = filter.clone();
+                    set(&mut unfinished, "statuses", json!(Status::UNFINISHED));
+                    report.add_all(api, unfinished).await?;
+                    let mut ended = filter.clone();
+                    set(
+                        &mut ended,
+                        "statuses",
+                        json!([Status::Completed, Status::Failed]),
+                    );
+                    set(&mut ended, "updatedFrom", json!(since));
+                    report.add_all(api, ended).await?;
+                }
             }
         }
         Ok(report)
@@ -145,9 +149,15 @@ impl Report {
             Status::Running | Status::Paused | Status::Stopping
         );
         self.has_unfinished |= !item.status.is_terminal();
-        if item.status.is_terminal() {
-            // It may have finished between the two lists.
-            self.already_sent.retain(|it| *it != id);
+        if !self.seen.insert(id) {
+            // Several filters match it, or it has finished between two lists.
+            for ids in [
+                &mut self.stopped,
+                &mut self.already_sent,
+                &mut self.finished,
+            ] {
+                ids.retain(|it| *it != id);
+            }
         }
         if item.may_have_been_done == Some(true)
             || (may_be_running && has_sent_call(api, id, skill).await?)

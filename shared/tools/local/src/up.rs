@@ -390,7 +390,16 @@ fn note_restore_holds(screen: Screen, catalogue: &Catalogue) {
     };
     let held = catalogue.workspaces().keys().filter(is_held);
     let names: Vec<_> = held.map(WorkspaceId::as_str).collect();
-    if !names.is_empty() {
+    let mut holds = catalogue
+        .workspaces()
+        .keys()
+        .flat_map(|it| catalogue.holds(it));
+    if holds.any(|it| it.is_drill()) {
+        screen.note(
+            "warning",
+            "this is a drill: nothing is sent to any tool while its hold is in place",
+        );
+    } else if !names.is_empty() {
         let text = format!(
             "since the restore, nothing is sent to any tool in `{}`: review the unfinished work with \
              `controlplane hold lift --restore`",

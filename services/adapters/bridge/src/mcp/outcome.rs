@@ -197,7 +197,7 @@ fn no_response_failure(error: &ServiceError, endpoint: &Endpoint) -> Failure {
         {
             Failure::of(
                 StepError::ToolCancelled,
-                "the tool was told to stop, and did not report a result",
+                "the tool received a cancellation, and did not report a result",
             )
         }
         ServiceError::ResponseTooLarge { max_line_length } => {

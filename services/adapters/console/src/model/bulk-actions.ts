@@ -51,7 +51,7 @@ export const ACTIONS: Record<BulkAction, { verb: string; doing: string; done: st
       doing: 'Cancelling',
       done: 'cancelled',
       consequence:
-        'No new calls start. Running tools are told to stop, but payments and irreversible calls finish.',
+        'No new calls start. Running calls are cancelled, but payments and irreversible calls finish.',
     },
   };
 

@@ -47,6 +47,9 @@ pub struct ExecutionFilter {
     pub principal: Option<PrincipalId>,
     /// Limits the list to the executions that this principal owns. See [`Actor::owns`].
     pub owner: Option<Actor>,
+    /// Matches what revoking this principal holds: the executions that it owns, and the tasks that act for it.
+    pub revoked: Option<Actor>,
+    pub drafter: Option<PrincipalId>,
     pub channel: Option<String>,
     pub schedule: Option<ScheduleId>,
     pub task: Option<TaskId>,
@@ -86,6 +89,8 @@ impl ExecutionFilter {
             actor_or_via: None,
             principal: None,
             owner: None,
+            revoked: None,
+            drafter: None,
             channel: None,
             schedule: None,
             task: None,
@@ -330,9 +335,16 @@ fn build_query(select: &str, filter: &ExecutionFilter, from_matches: bool) -> Qu
     }
     if let Some(name) = &filter.principal {
         query.push(" AND (").push_bind(name.as_str());
-        query.push(" IN (actor, via) OR EXISTS (SELECT 1 FROM tasks t WHERE t.workspace = executions.workspace");
-        query.push(" AND t.id = executions.task AND t.end_user = ");
-        query.push_bind(name.as_str()).push("))");
+        query.push(" IN (actor, via)");
+        push_or_end_user(&mut query, name);
+    }
+    if let Some(revoked) = &filter.revoked {
+        query.push(" AND (TRUE");
+        push_owner(&mut query, revoked, "task");
+        push_or_end_user(&mut query, &revoked.id);
+    }
+    if let Some(drafter) = &filter.drafter {
+        query.push(" AND drafter = ").push_bind(drafter.as_str());
     }
     if let Some(owner) = &filter.owner {
         push_owner(&mut query, owner, "task");
@@ -424,4 +436,11 @@ fn summary(row: &SqliteRow) -> Result<ExecutionSummary, ReadError> {
         task_id: parse_optional(row.try_get("task")?)?,
         summary: None,
     })
+}
+
+/// Closes a parenthesized condition, which then also matches the tasks that act for `name`.
+fn push_or_end_user(query: &mut QueryBuilder<Sqlite>, name: &PrincipalId) {
+    query.push(" OR EXISTS (SELECT 1 FROM tasks t WHERE t.workspace = executions.workspace");
+    query.push(" AND t.id = executions.task AND t.end_user = ");
+    query.push_bind(name.as_str()).push("))");
 }

@@ -136,7 +136,7 @@ message! {
         /// A human-readable error message for a failed call.
         error: String,
         /// For a failed call: `false` if it certainly had no effect, so that it can be repeated. By default, the action's
-        /// effect decides: only a payment, a message or an irreversible call may have been done.
+        /// effect decides: the outcome is unknown only for a payment, a message or an irreversible call.
         may_have_been_done: bool,
     }
 

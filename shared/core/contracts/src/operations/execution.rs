@@ -112,7 +112,7 @@ message! {
         position: Positions,
     }
 
-    /// `controlPlane.execution.cancel`: Cancels an execution. No new steps start. Running tools are told to stop,
+    /// `controlPlane.execution.cancel`: Cancels an execution. No new steps start. Running calls are cancelled,
     /// but payments and irreversible calls finish.
     input CancelInput {
         execution_id: ExecutionId,
@@ -421,6 +421,8 @@ message! {
         /// Filters by requester, and also matches what this principal requested on behalf of others, and the tasks that act for
         /// them.
         owner_id: PrincipalId,
+        /// Filters by the external planner that drafted the plan.
+        drafter_id: PrincipalId,
         /// Filters by the intent's channel.
         channel_key: String,
         /// Filters by the schedule that submitted the execution.

@@ -104,6 +104,7 @@ fn apply_first(recorded: &RecordedEvent) -> Execution {
         was_held: false,
         is_cancelled_by_other: false,
         is_cancelled_by_restore: false,
+        is_under_review: false,
         stopping_since: None,
         rules: Rules::NEWEST,
     }))
@@ -212,6 +213,7 @@ fn apply(known: &mut ExecutionState, recorded: &RecordedEvent) -> FoldResult {
         Event::ExecutionSignalled(event) => signalled(known, event),
         Event::ExecutionCommented(event) => {
             if known.stop.is_none() && Rules::recorded(event.rules).review_restores() {
+                known.is_under_review |= is_restore(&event.by);
                 note_restore(known, &event.by);
             }
             if known.comments.len() == COMMENTS_MAX {

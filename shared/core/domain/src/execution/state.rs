@@ -82,6 +82,8 @@ pub struct ExecutionState {
     /// Whether someone other than the requester cancelled the execution.
     pub is_cancelled_by_other: bool,
     pub is_cancelled_by_restore: bool,
+    /// Whether a restore found the execution unfinished, and left it for an operator to review.
+    pub is_under_review: bool,
     /// When [`Self::stop`] was set.
     pub stopping_since: Option<Timestamp>,
     /// The rules for the next decision: the newest, unless replay is re-deriving an older decision.

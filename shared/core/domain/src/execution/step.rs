@@ -1,6 +1,7 @@
 //! The state of one step of a run.
 
 mod block;
+mod phase;
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -11,7 +12,7 @@ use contracts::{
     concurrency::Queued,
     connection::UsedConnection,
     events::{
-        executor::{ConnectionRequested, EffectOutcome, StepFailed, StepOffered, VoteLapsed},
+        executor::{ConnectionRequested, StepFailed, StepOffered, VoteLapsed},
         intake::{
             ReportedOutcome, Resolution, StepClaimed, StepCorrected, StepReported, StepResolved,
         },
@@ -19,7 +20,7 @@ use contracts::{
     },
     facts::ApprovalRule,
     hold::Hold,
-    ids::{EventId, ExecutionId, Fingerprint, Incarnation, RunId, StepId},
+    ids::{ExecutionId, Fingerprint, RunId, StepId},
     manifest::Effect,
     operations::approval::EarlierEffect,
     plan::PlanStep,
@@ -30,7 +31,10 @@ use contracts::{
 };
 use serde_json::Value;
 
-pub use self::block::{Block, CountedVote, PriorVote};
+pub use self::{
+    block::{Block, CountedVote, PriorVote},
+    phase::{Attempt, StepState},
+};
 use super::{influence::Influence, reservation::Reservations};
 
 const MAY_HAVE_EFFECT: &str = "may already have taken effect";
@@ -183,63 +187,6 @@ pub struct UnknownOutcome {
     pub code: String,
     /// Whether this attempt makes the compensation of other steps require approval. False under older rules.
     pub delays_compensation: bool,
-}
-
-#[derive(Debug, Clone, PartialEq)]
-pub enum StepState {
-    Pending,
-    /// The step is waiting for a new verdict.
-    Proposed {
-        /// The version of the proposal event.
-        version: u64,
-        inputs: Arc<Value>,
-        /// The memory used by the inputs, in bytes.
-        weight: usize,
-        inputs_digest: Digest,
-    },
-    Started(Attempt),
-    /// Accepted by the worker for asynchronous completion.
-    Accepted {
-        attempt: u32,
-        expires_at: Timestamp,
-    },
-    RetryWait {
-        at: Timestamp,
-    },
-    Completed {
-        output: Arc<Value>,
-        /// The memory used by the result, in bytes. Cached because every decision needs it.
-        weight: usize,
-        /// The number of output schema violations.
-        deviations: usize,
-        /// True if another attempt had an unknown outcome, and so may have taken effect too.
-        was_repeated: bool,
-    },
-    Failed {
-        code: String,
-        message: Option<String>,
-        outcome: EffectOutcome,
-    },
-    /// The step's condition was false, or a step that it needs was skipped.
-    Skipped {
-        reason: Arc<str>,
-    },
-}
-
-/// An attempt whose result is not stored yet.
-#[derive(Debug, Clone, PartialEq)]
-pub struct Attempt {
-    pub number: u32,
-    pub owner: Incarnation,
-    /// The ID of the event that triggered the attempt. If the broker redelivers that event to another process, that
-    /// process may take over the attempt.
-    pub trigger: Option<EventId>,
-    pub started_at: Timestamp,
-    pub timeout_at: Timestamp,
-    pub inputs_digest: Digest,
-    pub token_hash: Digest,
-    /// The tool's latest question.
-    pub question: Option<Box<super::questions::Question>>,
 }
 
 /// A step-level verdict, for specific inputs under a specific policy.

@@ -3,6 +3,7 @@
 use contracts::{
     concurrency::SlotCall,
     events::{executor::StepStarted, intake::Resolution},
+    facts::{Actor, ActorType},
     hold::HoldScope,
     restore::Restore,
     schedule::Occurrence,
@@ -12,7 +13,7 @@ use contracts::{
 use domain::{
     execution::{
         attempt_outcome::{Failure, Outcome},
-        intake::Submission,
+        intake::{self, RESTORE_ACTOR, Submission},
     },
     hold,
     restore::UnknownEpoch,
@@ -27,6 +28,7 @@ use super::kit::{
 
 fn restore(registry: &mut Registry, time: i64, cut: &str) {
     let restore = Restore {
+        is_drill: false,
         backup_taken_at: at(0),
         restored_at: at(time),
         cut: cut.parse().unwrap(),
@@ -196,4 +198,30 @@ fn a_cancellation_after_the_restore_does_not_claim_that_a_payment_never_ran() {
     let is_unknown = |world: World| world.when_woken(1).record().may_have_been_done.is_some();
     assert!(is_unknown(held().reviewed_at(HOUR).when_cancelled()));
     assert!(!is_unknown(held().when_cancelled().reviewed_at(HOUR)));
+}
+
+#[test]
+fn a_cancellation_reports_that_a_restored_execution_without_a_run_may_have_run() {
+    let is_reported = |is_restored: bool| {
+        let mut world = submitted(submission(Some(draft(&[call("a", "pay", &[])]))));
+        if is_restored {
+            let restore = Actor {
+                kind: ActorType::Service,
+                ..actor(RESTORE_ACTOR)
+            };
+            let comment = intake::comment(world.execution(), "restored", &restore, at(0));
+            world.store_all(comment.unwrap());
+        }
+        let failure = world
+            .when_cancelled()
+            .when_woken(1)
+            .record()
+            .failure
+            .unwrap();
+        let has_note = failure.message.unwrap().contains("may have run");
+        assert_eq!(failure.by_restore, Some(has_note));
+        has_note
+    };
+    assert!(is_reported(true));
+    assert!(!is_reported(false));
 }

@@ -29,7 +29,7 @@ pub(crate) struct Ruling {
     pub provisional: BTreeSet<String>,
     /// Further policies whose annotations apply, because they match or may match one of the step's other values.
     pub constraining: BTreeSet<String>,
-    /// The `ask` rules that would decide without the deciding `allow`. They name the approvers of a high-risk call.
+    /// The `ask` rules that would decide without the deciding `allow`. They name the approvers if the call requires approval anyway.
     pub next_asks: BTreeSet<String>,
     /// Whether the deciding policies may differ between the values of a visible input.
     pub is_mixed: bool,

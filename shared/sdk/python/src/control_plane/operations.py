@@ -1066,7 +1066,7 @@ class CallReportInput(TypedDict):
     errorCode: NotRequired[str]
     executionId: str
     # For a failed call: `false` if it certainly had no effect, so that it can be repeated. By default, the action's
-    # effect decides: only a payment, a message or an irreversible call may have been done.
+    # effect decides: the outcome is unknown only for a payment, a message or an irreversible call.
     mayHaveBeenDone: NotRequired[bool]
     outcome: ReportedOutcome
     # The output of a completed call.
@@ -1400,6 +1400,8 @@ class Restore(TypedDict):
     backupTakenAt: str
     # The end of the log in the backup.
     cut: str
+    # True if the original keeps running, and this log is only a copy for a test.
+    isDrill: NotRequired[bool]
     # Also identifies the epoch that the restore began.
     restoredAt: str
 
@@ -1547,7 +1549,7 @@ class ExecutionCallerReportOutput(TypedDict):
 
 
 class ExecutionCancelInput(TypedDict):
-    """`controlPlane.execution.cancel`: Cancels an execution. No new steps start. Running tools are told to stop, but
+    """`controlPlane.execution.cancel`: Cancels an execution. No new steps start. Running calls are cancelled, but
     payments and irreversible calls finish."""
 
     # The acting principal. Specifying anyone other than the caller requires the `act-as` grant.
@@ -1686,7 +1688,7 @@ class Actor(TypedDict):
 class Failure(TypedDict):
     """The reason an execution did not complete."""
 
-    # For a cancellation, whether the restore of a backup caused it. Steps may then have run without a record.
+    # For a cancellation, whether steps may have run without a record, because a backup was restored.
     byRestore: NotRequired[bool]
     # The error code from `execution.failed`, or the cause of the plan's rejection.
     code: str
@@ -2115,6 +2117,8 @@ class ExecutionListInput(TypedDict):
     # The `nextCursor` from the previous response. Use the same filters. Unlike with `offset`, executions created
     # between requests do not cause items to be repeated or skipped.
     cursor: NotRequired[str]
+    # Filters by the external planner that drafted the plan.
+    drafterId: NotRequired[str]
     # Filters by the `errorCode` of failed or rejected executions.
     errorCode: NotRequired[str | list[str]]
     # Filters by execution ID. The other filters still apply.

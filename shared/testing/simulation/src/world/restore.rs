@@ -81,6 +81,7 @@ impl World {
     ) -> anyhow::Result<()> {
         let now = self.network.now();
         let restore = Restore {
+            is_drill: false,
             backup_taken_at,
             restored_at: now,
             cut,

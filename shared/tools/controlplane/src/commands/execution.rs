@@ -77,7 +77,7 @@ pub enum Command {
         #[arg(long, value_parser = parse_mode)]
         mode: Option<Mode>,
     },
-    /// Cancel executions, and tell their running tools to stop; payments and irreversible calls finish
+    /// Cancel executions and their running calls; payments and irreversible calls finish
     Cancel {
         #[command(flatten)]
         which: Box<SelectionArgs>,

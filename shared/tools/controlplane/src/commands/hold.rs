@@ -187,10 +187,12 @@ async fn place(api: &Api, input: &PlaceInput) -> Result<PlaceOutput, Failure> {
 
 /// Waits until the hold has reached every worker.
 async fn report_calls(api: &Api, hold: &Hold, screen: Screen) -> Option<Report> {
-    let filter = match &hold.scope {
-        HoldScope::All if !hold.everywhere => json!({}),
-        HoldScope::Actor(id) if !hold.everywhere => json!({ "ownerId": id }),
-        HoldScope::Skill(key) if !hold.everywhere => json!({ "skillKey": key }),
+    let filters = match &hold.scope {
+        HoldScope::All if !hold.everywhere => vec![json!({})],
+        HoldScope::Actor(id) if !hold.everywhere => {
+            vec![json!({ "ownerId": id }), json!({ "drafterId": id })]
+        }
+        HoldScope::Skill(key) if !hold.everywhere => vec![json!({ "skillKey": key })],
         // No list selects these executions.
         HoldScope::All
         | HoldScope::Actor(_)
@@ -201,7 +203,7 @@ async fn report_calls(api: &Api, hold: &Hold, screen: Screen) -> Option<Report> 
             return None;
         }
     };
-    Report::of(api, &Covered::Held(filter, hold.placed_at), screen).await
+    Report::of(api, &Covered::Held(filters, hold.placed_at), screen).await
 }
 
 /// Fails if the ID was reused and revoked again, because the operator may then mean either principal.

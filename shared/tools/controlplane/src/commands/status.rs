@@ -263,7 +263,9 @@ impl Report {
             lines.extend(findings.iter().map(|it| render_finding(screen, topic, it)));
         }
         for hold in self.holds.iter().flat_map(|it| &it.holds) {
-            let advice = if hold.scope == HoldScope::Restore {
+            let advice = if hold.is_drill() {
+                "this is a drill, and its original may be running: do not lift the hold"
+            } else if hold.scope == HoldScope::Restore {
                 "review it with `controlplane hold lift --restore`"
             } else {
                 "see `controlplane hold list`"

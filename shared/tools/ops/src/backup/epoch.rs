@@ -33,13 +33,20 @@ use crate::broker::BrokerSettings;
 pub(super) async fn begin(
     broker: &BrokerSettings,
     backup_taken_at: Timestamp,
-    action: UnfinishedAction,
+    (action, is_drill): (UnfinishedAction, bool),
     unfinished: &[Unfinished],
 ) -> Result<Vec<WorkspaceId>, Failure> {
     let options = broker.required_options(Service::Intake.as_str())?;
     let catalogue = crate::log::catalogue(&options).await?;
     let journal = crate::log::connect(&options).await?;
-    let held = record(&journal, &catalogue, backup_taken_at, action, unfinished).await;
+    let held = record(
+        &journal,
+        &catalogue,
+        backup_taken_at,
+        (action, is_drill),
+        unfinished,
+    )
+    .await;
     journal.close().await;
     held
 }
@@ -48,7 +55,7 @@ async fn record(
     journal: &Arc<dyn Journal>,
     catalogue: &Catalogue,
     backup_taken_at: Timestamp,
-    action: UnfinishedAction,
+    (action, is_drill): (UnfinishedAction, bool),
     unfinished: &[Unfinished],
 ) -> Result<Vec<WorkspaceId>, Failure> {
     let mut cut = Positions::start();
@@ -64,6 +71,7 @@ async fn record(
         backup_taken_at,
         restored_at: now,
         cut,
+        is_drill,
     };
     let by = restore_actor()?;
     let global = WorkspaceId::global();

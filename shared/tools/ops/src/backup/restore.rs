@@ -177,8 +177,9 @@ impl Restore<'_> {
         let mut rolled_back = Vec::new();
         let mut cancelled = 0;
         if self.purpose != Purpose::Erasure {
+            let is_drill = self.purpose == Purpose::Drill;
             awaiting_review =
-                epoch::begin(broker, taken_at, unfinished, &replay.unfinished).await?;
+                epoch::begin(broker, taken_at, (unfinished, is_drill), &replay.unfinished).await?;
             tasks::end(broker, &replay.active_tasks).await?;
             connections::end(broker).await?;
             held = retention::hold(broker).await?;

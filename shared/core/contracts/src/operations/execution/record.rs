@@ -331,7 +331,7 @@ message! {
     }, optional {
         message: String,
         step_id: StepId,
-        /// For a cancellation, whether the restore of a backup caused it. Steps may then have run without a record.
+        /// For a cancellation, whether steps may have run without a record, because a backup was restored.
         by_restore: bool,
     }
 }

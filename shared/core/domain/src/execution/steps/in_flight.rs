@@ -1,4 +1,4 @@
-//! Attempts that have started: when another process takes one over, when its tool is told to stop, and how
+//! Attempts that have started: when another process takes one over, when its tool receives a cancellation, and how
 //! one ends without a response.
 
 use contracts::{
@@ -112,7 +112,7 @@ fn take_over(
     .into()
 }
 
-/// Returns the running calls of a cancelled execution whose tools must be told to stop.
+/// Returns the running calls of a cancelled execution whose tools must be notified.
 pub fn calls_to_cancel(known: &ExecutionState) -> Vec<(&PlanStep, &Attempt)> {
     let Some((run, _)) = known
         .run()

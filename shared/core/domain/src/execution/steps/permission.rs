@@ -11,6 +11,7 @@ use contracts::{
     facts::{ApprovalRule, Eligible, StepVerdict},
     ids::{BlockId, StepId},
     plan::{Mode, PlanStep, RiskTier, Verdict},
+    task::RepeatedCall,
     time::Timestamp,
 };
 
@@ -60,13 +61,7 @@ impl Run {
             ))
         });
         let repeated = self.steps.get(&step.id).and_then(|it| it.repeats);
-        let repeated = repeated.map(|it| {
-            format!(
-                "{}, so repeating it requires approval",
-                it.describe_earlier()
-                    .replace("an identical call", "a call with the same effect")
-            )
-        });
+        let repeated = repeated.map(RepeatedCall::describe_guard);
         let causes = outdated
             .into_iter()
             .chain(repeated)

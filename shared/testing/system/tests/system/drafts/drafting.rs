@@ -363,6 +363,8 @@ async fn a_hold_on_the_drafter_covers_its_plans_and_revoking_it_does_not_stop_up
     model.next().await.complete(&valid_plan());
     world.wait_until(&id, "execution.held").await;
     world.run_hello();
+    let placed_again = world.ask(&["hold", "place", "--actor", "local-drafter"]);
+    assert_eq!(placed_again["executions"]["stopped"], json!([id]));
     world.ask(&["hold", "lift", "--actor", "local-drafter"]);
     world.watch(&id).exits(0);
 

@@ -45,6 +45,30 @@ async fn an_unknown_outcome_guards_its_effect_until_it_is_resolved_as_not_done()
     world.replays_without_differences();
 }
 
+#[tokio::test]
+async fn the_next_ask_rule_names_the_approvers_of_a_repetition() {
+    let failing = Router::new().fallback(any(async || StatusCode::INTERNAL_SERVER_ERROR));
+    let failing = ThreadServer::start(failing);
+    let shop = Shop::new("");
+    let tools = shop.tools();
+    let tools = tools.replace(&shop.url(), &format!("http://{}", failing.address));
+    let rules = "teams: { buyers: [dan] }\n\
+                 rules: [{ allow: shop/order, when: { note: a } }, { ask: shop/order, approvers: buyers }]";
+    fs::write(shop.file(), tools + rules).unwrap();
+    let world = shop.up().await;
+    assert_eq!(call(&world, "order", "a").await["outcome"], "unknown");
+
+    let approvers = async |note: &str| {
+        let waiting = call(&world, "order", note).await;
+        let shown = world.ask(&["execution", "get", execution(&waiting)]);
+        shown["execution"]["steps"][0]["approval"]["eligible"].clone()
+    };
+    let usual = approvers("b").await;
+    assert_eq!(usual, json!([{ "principal": "dan" }]));
+    assert_eq!(approvers("a").await, usual);
+    world.replays_without_differences();
+}
+
 async fn agent(world: &World) -> Agent {
     let url = format!("{}/mcp?wait=0", world.context_field("/url"));
     Agent::connect(url, world.context_field("/identities/submitter/token")).await

@@ -4,10 +4,15 @@ use std::{fs, sync::Arc};
 
 use axum::{Json, Router, routing::any};
 use serde_json::json;
+use testkit::time::poll;
 use tokio::sync::{Semaphore, mpsc};
 
 use super::{Shop, call};
-use crate::{mock::ThreadServer, world::World};
+use crate::{
+    mock::ThreadServer,
+    support::agent::{Agent, pending},
+    world::World,
+};
 
 /// A shop whose API responds only when the test releases it.
 struct SlowShop {
@@ -80,4 +85,21 @@ async fn a_hold_separates_the_calls_that_it_has_stopped_from_those_that_were_sen
         json!({ "stopped": [waiting], "alreadySent": [sent], "finished": [] })
     );
     shop.release.add_permits(1);
+}
+
+#[tokio::test]
+async fn the_preview_of_a_revocation_lists_the_tasks_that_act_for_the_person() {
+    let shop = Shop::new("");
+    let world = shop.up().await;
+    world.ask(&["user", "add", "dan", "--role", "submitter"]);
+    let task = json!({ "agentId": "desktop-agent", "request": "Clean up", "endUser": "dan" });
+    let task = world.ask(&["--as", "agent-host", "ask", "task.open", &task.to_string()]);
+    let url = format!("{}/mcp?wait=0", world.context_field("/url"));
+    let agent = Agent::connect(url, task["token"].as_str().unwrap().to_owned()).await;
+    let waiting = pending(&agent.call("shop__drop", json!({})).await);
+    let preview = ["user", "revoke", "dan", "--dry-run"];
+    poll("the preview lists the call", async || {
+        world.type_in(&preview).out.contains(&waiting)
+    })
+    .await;
 }

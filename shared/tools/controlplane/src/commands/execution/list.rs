@@ -160,6 +160,7 @@ impl Filter {
             skill_key: self.skill,
             actor_id: self.actor,
             owner_id: self.owner,
+            drafter_id: None,
             channel_key: self.channel,
             schedule_id: self.schedule,
             task_id: self.task,

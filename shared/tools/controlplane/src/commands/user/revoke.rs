@@ -128,7 +128,7 @@ async fn report_calls(api: Option<&Api>, id: &PrincipalId, global: &GlobalArgs) 
     if let Some((api, at)) = api.zip(revoked_at) {
         return Report::of(
             api,
-            &Covered::Held(json!({ "ownerId": id }), at),
+            &Covered::Held(vec![json!({ "ownerId": id })], at),
             global.screen(),
         )
         .await;

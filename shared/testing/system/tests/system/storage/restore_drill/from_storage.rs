@@ -129,7 +129,11 @@ async fn a_restore_fences_the_original_and_keeps_its_spending_and_slots() {
         .exits(2)
         .stderr_has("--storage-key");
     restore(storage, &original.data(), &["--storage-key", &key]).exits(2);
-    restore(&original.data(), &place.path().join("drill"), &["--drill"]).exits(0);
+    let drill = directory();
+    restore(&original.data(), &data_in(drill.path()), &["--drill"]).exits(0);
+    let drill = World::up_in(drill).await;
+    drill.type_in(&["status"]).stdout_has("this is a drill");
+    drill.stop().await;
     assert!(!storage.join("fences").exists());
     assert_eq!(
         fs::read_dir(storage.join("generations")).unwrap().count(),
