@@ -326,29 +326,7 @@ fn build_query(select: &str, filter: &ExecutionFilter, from_matches: bool) -> Qu
             .push_bind(skill.as_str())
             .push(")");
     }
-    if let Some(actor) = &filter.actor {
-        query.push(" AND actor = ").push_bind(actor.as_str());
-    }
-    if let Some(name) = &filter.actor_or_via {
-        query.push(" AND ").push_bind(name.as_str());
-        query.push(" IN (actor, via)");
-    }
-    if let Some(name) = &filter.principal {
-        query.push(" AND (").push_bind(name.as_str());
-        query.push(" IN (actor, via)");
-        push_or_end_user(&mut query, name);
-    }
-    if let Some(revoked) = &filter.revoked {
-        query.push(" AND (TRUE");
-        push_owner(&mut query, revoked, "task");
-        push_or_end_user(&mut query, &revoked.id);
-    }
-    if let Some(drafter) = &filter.drafter {
-        query.push(" AND drafter = ").push_bind(drafter.as_str());
-    }
-    if let Some(owner) = &filter.owner {
-        push_owner(&mut query, owner, "task");
-    }
+    push_principals(&mut query, filter);
     if let Some(task) = filter.task {
         query.push(" AND task = ").push_bind(task.to_string());
     }
@@ -436,6 +414,32 @@ fn summary(row: &SqliteRow) -> Result<ExecutionSummary, ReadError> {
         task_id: parse_optional(row.try_get("task")?)?,
         summary: None,
     })
+}
+
+fn push_principals(query: &mut QueryBuilder<Sqlite>, filter: &ExecutionFilter) {
+    if let Some(actor) = &filter.actor {
+        query.push(" AND actor = ").push_bind(actor.as_str());
+    }
+    if let Some(name) = &filter.actor_or_via {
+        query.push(" AND ").push_bind(name.as_str());
+        query.push(" IN (actor, via)");
+    }
+    if let Some(name) = &filter.principal {
+        query.push(" AND (").push_bind(name.as_str());
+        query.push(" IN (actor, via)");
+        push_or_end_user(query, name);
+    }
+    if let Some(revoked) = &filter.revoked {
+        query.push(" AND (TRUE");
+        push_owner(query, revoked, "task");
+        push_or_end_user(query, &revoked.id);
+    }
+    if let Some(drafter) = &filter.drafter {
+        query.push(" AND drafter = ").push_bind(drafter.as_str());
+    }
+    if let Some(owner) = &filter.owner {
+        push_owner(query, owner, "task");
+    }
 }
 
 /// Closes a parenthesized condition, which then also matches the tasks that act for `name`.

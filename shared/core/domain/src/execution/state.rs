@@ -48,6 +48,7 @@ pub struct Corruption {
 }
 
 #[derive(Debug, Clone, PartialEq)]
+#[expect(clippy::struct_excessive_bools, reason = "the flags are independent")]
 pub struct ExecutionState {
     pub workspace: WorkspaceId,
     pub id: ExecutionId,
