@@ -141,7 +141,8 @@ impl Requests {
             };
             let mut result = attempt().await;
             drop(has_tried);
-            let (started, mut pause) = (Instant::now(), SEARCH_PAUSE_MIN);
+            let started = Instant::now();
+            let mut pause = SEARCH_PAUSE_MIN;
             let mut is_last = false;
             while result == Ok(false) && !is_last && started.elapsed() < SEARCH_DURATION {
                 is_last = timeout(pause, is_exiting.wait_for(|it| *it)).await.is_ok();
