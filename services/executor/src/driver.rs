@@ -327,6 +327,7 @@ impl Driver<'_> {
                 });
             }
             self.guard_rejections().await?;
+            self.guard_restored().await?;
             if self.store_question().await? || self.store_outcome().await? {
                 self.capacity.full.clear();
                 continue;

@@ -37,8 +37,6 @@ LIVE_AGE_S = 10
 # Enough orders to fill an archive window.
 BATCH_ORDERS = 6
 LOAD_INTERVAL_S = 0.15
-# Slightly less than the time for which a call that is unsafe to repeat waits for its backup.
-BACKUP_WAIT_S = 2.5
 FINISHED = ("completed", "failed", "cancelled")
 
 
@@ -127,6 +125,12 @@ class Drill:
     def full_storage(self) -> None:
         self.proxy.fault = "full"
         self.stored_max = self.stream()["last_seq"]
+        waiting = Order("waiting")
+        self.submit_until_accepted(waiting)
+        until(lambda: "--accept-risk" in json.dumps(self.read(waiting).body), "an order to wait for its backup")
+        expect(not self.calls(waiting), "an order was shipped without a backup")
+        self.machine.run("backup", "--accept-risk", "1h", "--reason", "the storage is full")
+        self.complete([waiting])
         self.check_work_continues()
         until(lambda: self.machine.metric("archive_failing") == 1, "archiving to fail")
         until(lambda: self.lag() >= LIVE_AGE_S, "the lag to rise")
@@ -143,6 +147,7 @@ class Drill:
         self.proxy.fault = None
         until(lambda: self.lag() == 0, "the backup to catch up")
         until(lambda: self.stream()["first_seq"] > self.stored_max + 1, "purging to resume")
+        self.machine.run("backup", "--require")
 
     def forbid(self) -> None:
         machine = self.machine
@@ -178,8 +183,7 @@ class Drill:
         early = [it.name for it in self.lost if any(call["at"] < recovered_until for call in self.calls(it))]
         expect(not early, f"orders from before the recovery point were lost: {early}")
         for order in self.lost:
-            is_hasty = any(call["at"] < recovered_until + BACKUP_WAIT_S for call in self.calls(order))
-            expect(order.action != "ship" or not is_hasty, f"{order.name} was sent without waiting for its backup")
+            expect(order.action != "ship" or not self.calls(order), f"{order.name} was sent without its backup")
         for order in (*self.orders, self.large, self.in_flight, self.forbidden["cancelled"], self.forbidden["held"]):
             self.submit_until_accepted(order)
         probe = self.new_order()
@@ -188,17 +192,12 @@ class Drill:
         expect(len(self.machine.calls()) == calls, "the worker was called before the review")
 
     def review(self) -> None:
-        # Only an overloaded machine sends such a call before its backup. The operator must then ask the worker.
-        shipped = [it for it in self.lost if it.action == "ship" and self.calls(it)]
-        for order in shipped:
-            self.cancel(order)
-        report(f"the review cancelled {len(shipped)} resubmissions that the worker had already shipped")
         self.machine.run("hold", "lift", "--restore", "--yes")
         for order in (*self.orders, self.in_flight):
             status = self.final_status(order)
             if status == "completed":
                 expect(self.calls(order), f"{order.name} completed without an effect")
-            elif order not in shipped:
+            else:
                 details = json.dumps(self.read(order).body)
                 expect(order.action == "ship" and "unknown" in details.lower(), f"{order.name} is {status}", details)
         self.complete_batch()

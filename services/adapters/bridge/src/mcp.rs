@@ -27,6 +27,7 @@ mod outcome;
 mod queue;
 mod request;
 mod routing;
+mod selection;
 mod sessions;
 mod size;
 mod subscribers;
@@ -191,6 +192,7 @@ impl Server {
                 .await?;
             if let Reply::Error(failure) = &mut response.reply {
                 failure.message = lease.session.endpoint.redact(&failure.message);
+                turn.end_with_failure();
             }
             Ok(response)
         };
@@ -221,7 +223,7 @@ impl Server {
             TurnCommand::Join => self.queue.reserve(need, Duration::ZERO).await,
             TurnCommand::Wait => self.queue.reserve(need, WAIT_MAX).await,
             TurnCommand::Leave => {
-                self.leave_queue(key);
+                self.queue.leave(key);
                 false
             }
         }
@@ -229,7 +231,7 @@ impl Server {
 
     /// Frees the place or turn of a call that will not be sent.
     pub fn leave_queue(&self, key: &str) {
-        self.queue.leave(key);
+        self.queue.release_unused(key);
     }
 
     fn need(&self, action: &str, key: &str, requester: Option<Digest>) -> Need {

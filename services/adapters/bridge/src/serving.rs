@@ -441,7 +441,11 @@ fn keep_session(skills: &ServedSkills, body: &[u8]) -> SessionReply {
             let skill = skills
                 .iter()
                 .find(|it| it.key == request.skill && it.version == request.version)?;
-            skill.server()?.sessions.keep(&request)
+            let sessions = &skill.server()?.sessions;
+            if request.only_with_selection {
+                return sessions.identity_with_selection(request.requester.session);
+            }
+            sessions.keep(&request)
         });
     SessionReply { session }
 }

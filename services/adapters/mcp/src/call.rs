@@ -10,7 +10,11 @@ mod follow;
 
 use std::{sync::Arc, time::Duration};
 
-use client::{api::Api, failure::Failure, retry::retry_if_rate_limited};
+use client::{
+    api::Api,
+    failure::{ApiRejection, Failure},
+    retry::retry_if_rate_limited,
+};
 use contracts::{
     events::intake::CallerState,
     ids::{ExecutionId, Fingerprint},
@@ -22,6 +26,7 @@ use contracts::{
     },
     plan::Mode,
     position::Positions,
+    problem::Code,
     registry::OperationName,
 };
 use domain::execution::intake::{SubmissionEndpoint, keyed_id};
@@ -260,13 +265,8 @@ impl Request {
         drop(permit);
         let submitted: SubmitOutput = match submitted {
             Ok(submitted) => submitted,
-            Err(Failure::Rejected(rejection)) if rejection.status == 410 => {
-                return Ok(Outcome::Rejected(format!(
-                    "Nothing was run. An identical earlier call {ERASED}"
-                )));
-            }
             Err(Failure::Rejected(rejection)) => {
-                return Ok(Outcome::Rejected(rejection.describe()));
+                return Ok(Outcome::Rejected(describe_rejection(&rejection)));
             }
             Err(failure) => return Err(protocol_error(&failure)),
         };
@@ -490,6 +490,26 @@ impl Request {
         } else {
             requests::report(&self.api, id, CallerState::Disconnected, self.request_id()).await;
         }
+    }
+}
+
+/// Describes the API's error for a submission. An agent has no idempotency key, which the API's own advice assumes.
+fn describe_rejection(rejection: &ApiRejection) -> String {
+    match rejection.status {
+        410 => format!("Nothing was run. An identical earlier call {ERASED}"),
+        500.. => {
+            let advice = Code::ServiceUnavailable.advice();
+            let cause = rejection
+                .detail
+                .trim_end_matches(advice)
+                .trim_end_matches(": ");
+            format!(
+                "The control plane is unavailable, and may have accepted this call. Repeat it with exactly the same arguments, \
+                 which continues an accepted call instead of running it twice. Cause: {cause} ({})",
+                rejection.code
+            )
+        }
+        _ => rejection.describe(),
     }
 }
 

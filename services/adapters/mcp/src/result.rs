@@ -104,7 +104,7 @@ impl<'a> Response<'a> {
                 result.content.push(ContentBlock::text(format!(
                     "Note from the control plane: this is the replayed result of an identical earlier call \
                      (execution {id}, finished at {at}). The tool was NOT called again, so later changes are not \
-                     reflected. If you need it to run again now, repeat the call, with a new `_callId` if it has one."
+                     reflected. Repeat the call only if the user wants a second effect, with a new `_callId` if it has one."
                 )));
             }
             Replay::Stale => {

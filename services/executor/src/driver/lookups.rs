@@ -27,7 +27,10 @@ use super::{
 /// The results since the driver's last wait.
 pub(super) struct Lookups {
     earlier_calls: BTreeMap<StepId, Option<RepeatedCall>>,
+    /// For approval requests.
     sessions: BTreeMap<StepId, Option<Fingerprint>>,
+    /// For other waits.
+    selections: BTreeMap<StepId, Option<Fingerprint>>,
     pub backup: Backup,
     pub server: ServerQueue,
 }
@@ -36,6 +39,7 @@ enum Lookup<'e> {
     /// A step, and the aggregate of its effect.
     EarlierCall(&'e StepId, AggregateId),
     Session(&'e StepId, &'e StepBlocked),
+    Selection(&'e StepId),
     Backup,
     Turn(&'e StepId),
 }
@@ -45,6 +49,7 @@ impl Lookups {
         Self {
             earlier_calls: BTreeMap::new(),
             sessions: BTreeMap::new(),
+            selections: BTreeMap::new(),
             backup: Backup::default(),
             server: ServerQueue::new(usage),
         }
@@ -53,6 +58,7 @@ impl Lookups {
     pub async fn renew(&mut self, host: &Host) {
         self.earlier_calls.clear();
         self.sessions.clear();
+        self.selections.clear();
         self.backup.renew(host).await;
     }
 
@@ -61,10 +67,11 @@ impl Lookups {
     }
 
     pub fn session(&self, step: &StepId) -> Option<Fingerprint> {
-        self.sessions
-            .get(step)
-            .cloned()
-            .unwrap_or_else(|| self.server.session(step))
+        self.sessions.get(step).cloned().unwrap_or_else(|| {
+            self.server
+                .session(step)
+                .or_else(|| self.selections.get(step)?.clone())
+        })
     }
 
     /// Returns whether `event` was decided without a lookup that it depends on.
@@ -75,7 +82,7 @@ impl Lookups {
 
     #[expect(
         clippy::wildcard_enum_match_arm,
-        reason = "other events neither start a call nor request its approval"
+        reason = "other events neither start a call nor make it wait"
     )]
     fn missing<'e>(
         &self,
@@ -83,7 +90,23 @@ impl Lookups {
         event: &'e Event,
         catalogue: &Catalogue,
     ) -> Option<Lookup<'e>> {
+        let lacks_selection = |step: &&StepId| {
+            !self.selections.contains_key(*step)
+                && known
+                    .step(step)
+                    .is_some_and(|it| it.queued_session.is_none())
+                && sessions::may_have_session(known, step, catalogue)
+        };
         let step = match event {
+            Event::ExecutionHeld(it) => {
+                let mut steps = it.held.iter().flat_map(|it| &it.steps);
+                return steps.find(lacks_selection).map(Lookup::Selection);
+            }
+            Event::StepQueued(it) if !it.limit.is_server() => {
+                return Some(&it.step_id)
+                    .filter(lacks_selection)
+                    .map(Lookup::Selection);
+            }
             Event::StepStarted(it) if !it.takeover => &it.step_id,
             Event::StepOffered(it) => &it.step_id,
             Event::StepBlocked(request) => {
@@ -129,6 +152,10 @@ impl Driver<'_> {
                 Some(Lookup::Session(step, request)) => {
                     let found = sessions::keep(self.host, known, request, catalogue).await;
                     self.lookups.sessions.insert(step.clone(), found);
+                }
+                Some(Lookup::Selection(step)) => {
+                    let found = sessions::with_selection(self.host, known, step, catalogue).await;
+                    self.lookups.selections.insert(step.clone(), found);
                 }
                 Some(Lookup::Backup) => self.lookups.backup.wait(self.host, known, catalogue).await,
                 Some(Lookup::Turn(step)) => self.lookups.server.ask(self.host, step).await,

@@ -7,7 +7,7 @@ use contracts::{
 };
 use domain::{
     catalogue::Catalogue,
-    execution::{Execution, ExecutionState},
+    execution::{Execution, ExecutionState, steps},
     repeats::{self, Repeats},
 };
 use futures::{StreamExt as _, TryStreamExt as _, stream};
@@ -29,11 +29,12 @@ const ATTEMPTS_MAX: u32 = 50;
 /// The number of effects that are guarded concurrently, such as those of a rejected batch.
 const GUARDS_MAX: usize = 16;
 
-/// The rejections whose effects a driver has guarded.
+/// The calls whose effects a driver has guarded.
 #[derive(Default)]
 pub(super) struct Guarded {
     count: usize,
     steps: BTreeSet<StepId>,
+    has_restored_steps: bool,
 }
 
 impl Driver<'_> {
@@ -46,6 +47,22 @@ impl Driver<'_> {
             let catalogue = self.facts().await?.catalogue;
             guard(self.host, known, &failure.step_id, &catalogue).await?;
         }
+        Ok(())
+    }
+
+    /// Guards the steps that may have run after a backup. Their unknown outcomes are stored only once the restore's hold is
+    /// lifted, when a repetition could already start.
+    pub(super) async fn guard_restored(&mut self) -> Result<(), ProcessingError> {
+        let known = self.execution.state.valid_state();
+        let Some(known) = known.filter(|it| it.is_under_review && !self.guarded.has_restored_steps)
+        else {
+            return Ok(());
+        };
+        let catalogue = self.facts().await?.catalogue;
+        for step in steps::possibly_run_steps(known, &catalogue) {
+            guard(self.host, known, step, &catalogue).await?;
+        }
+        self.guarded.has_restored_steps = known.run().is_some();
         Ok(())
     }
 

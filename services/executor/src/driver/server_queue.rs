@@ -311,6 +311,8 @@ impl Driver<'_> {
                 .and_then(|it| it.queued.as_ref())
                 .is_some_and(|it| it.limit.is_server());
             match &place.stage {
+                // The bridge keeps the turn of a failed call until its failure is stored.
+                Stage::Alone if step.is_some_and(|it| it.failure.is_some()) => {}
                 Stage::Alone | Stage::MustAsk => return false,
                 Stage::Waiting(_) if is_queued => return true,
                 Stage::Waiting(task) => task.abort(),

@@ -1,4 +1,4 @@
-//! Has a bridge keep the session of a call that waits for approval, and learns which session that is.
+//! Learns the session in which a call waits, and has its bridge keep it for an approval.
 
 use std::time::Duration;
 
@@ -7,7 +7,7 @@ use contracts::{
     canonical::Digest,
     events::executor::StepBlocked,
     ids::{Fingerprint, StepId},
-    requester::{SESSION_TOKEN, SessionReply, SessionRequest},
+    requester::{Requester, SESSION_TOKEN, SessionReply, SessionRequest},
 };
 use domain::{
     catalogue::Catalogue,
@@ -51,6 +51,26 @@ pub(super) async fn keep(
     reply.map_or_else(|| Some(unknown()), |it| it.session)
 }
 
+/// Returns the session of a step that is held or queued, if the step may rely on a selection in it.
+pub(super) async fn with_selection(
+    host: &Host,
+    known: &ExecutionState,
+    step: &StepId,
+    catalogue: &Catalogue,
+) -> Option<Fingerprint> {
+    let body = SessionRequest {
+        only_with_selection: true,
+        ..body(known, step, known.requester_with(step, None))?
+    };
+    let reply = host
+        .journal
+        .request(to_bridge(known, step, &body, catalogue)?)
+        .await;
+    serde_json::from_slice::<SessionReply>(&reply.ok()?.payload)
+        .ok()?
+        .session
+}
+
 /// Lets the bridges close the sessions that they have kept for a finished execution. If this fails, they do so later.
 pub(super) async fn release(host: &Host, known: &ExecutionState) {
     if !known.is_finished() {
@@ -89,17 +109,33 @@ fn request(
     catalogue: &Catalogue,
 ) -> Option<Request> {
     let id = &blocked.step_id;
-    let pin = &known.effective(id)?.planned.uses;
+    let step = blocked.item.as_ref().unwrap_or(id);
+    let requester = known.requester_with(step, blocked.connection.as_ref());
     let body = SessionRequest {
+        keep_ms,
+        ..body(known, id, requester)?
+    };
+    to_bridge(known, id, &body, catalogue)
+}
+
+fn body(known: &ExecutionState, step: &StepId, requester: Requester) -> Option<SessionRequest> {
+    let pin = &known.effective(step)?.planned.uses;
+    Some(SessionRequest {
         skill: pin.key.clone(),
         version: pin.version.clone(),
-        requester: known.requester_with(
-            blocked.item.as_ref().unwrap_or(id),
-            blocked.connection.as_ref(),
-        ),
+        requester,
         execution_id: known.id,
-        keep_ms,
-    };
+        keep_ms: 0,
+        only_with_selection: false,
+    })
+}
+
+fn to_bridge(
+    known: &ExecutionState,
+    id: &StepId,
+    body: &SessionRequest,
+    catalogue: &Catalogue,
+) -> Option<Request> {
     Some(Request {
         subject: bridge_subject(known, id, catalogue, SESSION_TOKEN)?,
         headers: Vec::new(),

@@ -42,6 +42,10 @@ pub struct SessionRequest {
     pub execution_id: ExecutionId,
     /// Replaces the time of the execution's earlier request, so 0 withdraws that one.
     pub keep_ms: u64,
+    /// For a call that waits for anything but an approval. The session is then not kept, and is returned only if a tool has
+    /// selected something in it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub only_with_selection: bool,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -1,5 +1,5 @@
 //! The calls that keep an effect from being repeated without a person: payments, messages and irreversible calls that were
-//! rejected or had an unknown outcome.
+//! rejected, had an unknown outcome, or may have run between a backup and its restore.
 //!
 //! Each effect has an aggregate, which stays empty while its calls succeed. The executor adds a call before it stores the
 //! call's failure, and reads the aggregate before it starts another call with that effect. Later changes, such as a

@@ -97,6 +97,9 @@ impl<'a> Action<'a> {
         if rules.recognize_similar_effects() {
             remove_nulls(&mut stated);
         }
+        if rules.guard_repeats() {
+            normalize_text(&mut stated, self.step.moves_money());
+        }
         if !self.step.moves_money() {
             return facts_digest(&(action, stated));
         }
@@ -247,6 +250,38 @@ pub fn normalize_account(text: &str) -> String {
     match account.strip_prefix("IBAN") {
         Some(number) if is_iban(number) => number.to_owned(),
         Some(_) | None => account,
+    }
+}
+
+/// Trims each string. Also removes a payment's remarks, which a model rewords when it tries again.
+fn normalize_text(value: &mut Value, is_payment: bool) {
+    const REMARKS: [&str; 9] = [
+        "comment",
+        "description",
+        "memo",
+        "message",
+        "narrative",
+        "note",
+        "purpose",
+        "reason",
+        "remark",
+    ];
+    match value {
+        Value::String(text) if text.trim().len() < text.len() => *text = text.trim().to_owned(),
+        Value::Array(items) => {
+            for item in items {
+                normalize_text(item, is_payment);
+            }
+        }
+        Value::Object(fields) => fields.retain(|name, field| {
+            normalize_text(field, is_payment);
+            let name = name.to_ascii_lowercase();
+            let is_remark = REMARKS
+                .iter()
+                .any(|it| name.trim_end_matches('s').ends_with(it));
+            !(is_payment && is_remark && field.is_string())
+        }),
+        Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => {}
     }
 }
 

@@ -104,7 +104,10 @@ fn candidate_events(
                     .repeats
                     .filter(|_earlier| proposed.step_id == *step)
             },
-            session: &|_| {
+            session: &|step| {
+                if let Event::ExecutionHeld(held) = &recorded.event {
+                    return held.sessions.get(step).cloned();
+                }
                 if let Event::StepQueued(queued) = &recorded.event {
                     return queued.session.clone();
                 }

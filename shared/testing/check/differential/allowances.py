@@ -44,7 +44,8 @@ def remove_note(result: dict[str, Any]) -> bool:
     if "error" in result:
         result["error"]["message"], note, _ = result["error"]["message"].partition(f"\n{UNKNOWN_NOTE}")
         return bool(note)
-    blocks = result.get("content") if result.get("isError") else None
+    # A server with `errorPrefixes` reports its errors without `isError`.
+    blocks = result.get("content")
     if not blocks or not blocks[-1].get("text", "").startswith(UNKNOWN_NOTE):
         return False
     blocks.pop()

@@ -79,8 +79,8 @@ async def send_governed(client: Client, approver: Approver, skill: str, request:
         if outcome.execution().get("id") != first.execution()["id"]:
             return Outcome({"expected the repeated call to join the pending one": outcome.result})
         if outcome.execution().get("replayed"):
-            # A replayed result ends with a text block that identifies it as one.
-            outcome.result["content"].pop()
+            blocks = outcome.result["content"]
+            blocks.remove(next(it for it in blocks if "replayed result" in it.get("text", "")))
         return outcome
 
 

@@ -93,9 +93,9 @@ def pending(approver: Approver, running: Future[str], field: str, value: str) ->
 
 
 def fail_and_correct(check: Check, caller: list[str], editor_token: str) -> None:
-    """Checks that only a call without effect can be repeated, and that the model learns of a correction."""
+    """Checks that a write can be repeated after its error, and that the model learns of a correction."""
     lines = check.run(*caller, "save=invalid", "save=invalid", "save=broken", "save=broken").splitlines()
-    is_right = lines[:3] == ["raised invalid", "raised invalid", "raised broken"] and "unknown outcome" in lines[3]
+    is_right = lines == ["raised invalid", "raised invalid", "raised broken", "raised broken"]
     expect(is_right, f"{caller[-1]}: wrong results of failed calls", "\n".join(lines))
     approver, editor = Approver(check.root), Approver(check.root)
     editor.token = editor_token

@@ -16,6 +16,7 @@ PERSON = "flo"
 CALLS = 1000
 # The size of the bursts that follow each other while the promises are checked.
 BACKGROUND_CALLS = 200
+HTTP_CLIENT_CALLS = 50
 WAIT_S = 30
 
 
@@ -30,9 +31,14 @@ def send_burst(route: Mcp, count: int) -> dict[Request, str]:
     """Returns the text of each call's result or error."""
     requests = [Request(PERSON, f"{route.site.root}/data/burst/file-{next(numbers)}.txt", "tag") for _ in range(count)]
 
+    # The time that an HTTP client's pool needs grows with the cube of its size, so the person uses several clients.
+    size = HTTP_CLIENT_CALLS if isinstance(route, McpWithToken) else count
+
     async def send() -> list[str]:
-        async with route.connect(PERSON, WAIT_S) as client:
-            results = await asyncio.gather(*(result_of(client, it) for it in requests), return_exceptions=True)
+        async with contextlib.AsyncExitStack() as stack:
+            clients = [await stack.enter_async_context(route.connect(PERSON, WAIT_S)) for _ in range(0, count, size)]
+            calls = (result_of(clients[index // size], it) for index, it in enumerate(requests))
+            results = await asyncio.gather(*calls, return_exceptions=True)
             return [it if isinstance(it, str) else repr(it) for it in results]
 
     return dict(zip(requests, asyncio.run(send()), strict=True))

@@ -53,6 +53,8 @@ struct Entry {
     stage: watch::Sender<Stage>,
     /// When the entry is dropped. Absent once the call has arrived and has its turn.
     expires: Option<Instant>,
+    /// The call has failed, and its turn lasts until the executor has stored that.
+    awaits_executor: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -70,6 +72,7 @@ pub struct Turn {
     queue: Arc<Queue>,
     key: String,
     is_exclusive: bool,
+    has_failed: bool,
     pub is_alone: bool,
 }
 
@@ -89,10 +92,12 @@ impl Queue {
             .find(|it| it.need.key == key)
             .ok_or_else(occupied)?;
         entry.expires = None;
+        entry.awaits_executor = false;
         Ok(Turn {
             queue: Arc::clone(self),
             key,
             is_exclusive: entry.need.is_exclusive,
+            has_failed: false,
             is_alone: entry.is_alone,
         })
     }
@@ -107,6 +112,14 @@ impl Queue {
             .retain(|it| it.need.key != key || it.expires.is_none());
         if state.active.len() < count {
             self.grant(&mut state);
+        }
+    }
+
+    /// Like [`Self::leave`], for a call that has been answered, possibly without taking its turn.
+    pub fn release_unused(self: &Arc<Self>, key: &str) {
+        let is_kept = |it: &Entry| it.need.key == key && it.awaits_executor;
+        if !self.lock().active.iter().any(is_kept) {
+            self.leave(key);
         }
     }
 
@@ -139,6 +152,7 @@ impl Queue {
             is_alone,
             stage: sender,
             expires,
+            awaits_executor: false,
         });
         self.grant(&mut state);
         receiver
@@ -245,6 +259,12 @@ impl Load {
 }
 
 impl Turn {
+    /// Ends the turn of a call that has failed. If writes are waiting, it stays reserved until the executor has stored the failure
+    /// and leaves. The next one could otherwise repeat an effect that is not guarded yet.
+    pub fn end_with_failure(mut self) {
+        self.has_failed = true;
+    }
+
     /// Lets other sessions write during a wait, and regains the turn afterwards.
     pub async fn yield_during<F: Future>(&self, wait: F) -> F::Output {
         if !self.is_exclusive {
@@ -276,11 +296,19 @@ impl Drop for Turn {
             .active
             .extract_if(.., |it| it.need.key == self.key)
             .next();
-        if let Some(Entry { need: ended, .. }) = ended {
+        if let Some(mut ended) = ended {
             // The sort is stable.
             state.waiting.sort_by_key(|it| {
-                it.need.requester == ended.requester && it.need.is_exclusive == ended.is_exclusive
+                it.need.requester == ended.need.requester
+                    && it.need.is_exclusive == self.is_exclusive
             });
+            let has_successor = state.waiting.iter().any(|it| it.need.is_exclusive);
+            if self.has_failed && self.is_exclusive && has_successor {
+                ended.expires = Some(Instant::now() + RESERVATION);
+                ended.awaits_executor = true;
+                self.queue.watch_reservation(&ended);
+                state.active.push(ended);
+            }
         }
         self.queue.grant(&mut state);
     }

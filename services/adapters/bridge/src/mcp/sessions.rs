@@ -25,6 +25,7 @@ use super::{
     connection::McpConnection,
     endpoint::{Endpoint, Kind},
     open_error::OpenError,
+    selection::{Selection, is_selecting},
 };
 use crate::{accounts::Account, file::Sessions};
 
@@ -46,6 +47,10 @@ const EVICTION_INTERVAL_MIN: Duration = Duration::from_secs(1);
 /// them time out, and again on each retry.
 static PROCESS_STARTS: LazyLock<Semaphore> =
     LazyLock::new(|| Semaphore::new(available_parallelism().map_or(1, NonZeroUsize::get)));
+
+const LOST: &str = "the call was not sent, because the MCP server has lost its session: whatever earlier calls selected there, such \
+                    as a database, is reset. Select it again, and repeat the call. If the server keeps no such state, its owner can \
+                    set `stateless: true`";
 
 pub struct SessionPool {
     pub endpoint: Endpoint,
@@ -73,8 +78,14 @@ struct Entry {
 pub struct Session {
     pub endpoint: Endpoint,
     connection: tokio::sync::Mutex<Option<McpConnection>>,
+    state: Mutex<State>,
+}
+
+#[derive(Default)]
+struct State {
     /// Identifies the connection once it has run anything but a read, and so may differ from a new one.
-    state: Mutex<Option<Fingerprint>>,
+    identity: Option<Fingerprint>,
+    selection: Selection,
 }
 
 /// A call's use of a session, which prevents its eviction.
@@ -142,31 +153,40 @@ impl SessionPool {
     pub fn keep(&self, request: &SessionRequest) -> Option<Fingerprint> {
         let mut sessions = self.lock();
         let entry = sessions.get_mut(&self.owner(Some(&request.requester)))?;
-        let state = entry.session.state().clone()?;
+        let identity = entry.session.state().identity.clone()?;
         let now = Instant::now();
         let until = now.checked_add(Duration::from_millis(request.keep_ms));
         entry
             .kept
             .extend(until.map(|it| (request.execution_id, it)));
         entry.kept.retain(|_, until| now < *until);
-        Some(state)
+        Some(identity)
     }
 
     /// Returns the identity of the session with this [`Requester::session`], unless a new one would be the same.
     pub fn identity(&self, requester: Digest) -> Option<Fingerprint> {
+        self.session_of(requester)?.state().identity.clone()
+    }
+
+    /// Like [`Self::identity`], but only if a call has selected something in the session.
+    pub fn identity_with_selection(&self, requester: Digest) -> Option<Fingerprint> {
+        let session = self.session_of(requester)?;
+        let state = session.state();
+        state
+            .identity
+            .clone()
+            .filter(|_id| state.selection == Selection::Made)
+    }
+
+    fn session_of(&self, requester: Digest) -> Option<Arc<Session>> {
         let is_own = |owner: &Owner| match owner {
             Owner::Requester(it, _) => *it == requester,
             Owner::Everyone => !self.is_separate,
             Owner::Nobody => false,
         };
         let sessions = self.lock();
-        sessions
-            .iter()
-            .find(|it| is_own(it.0))?
-            .1
-            .session
-            .state()
-            .clone()
+        let (_, entry) = sessions.iter().find(|it| is_own(it.0))?;
+        Some(Arc::clone(&entry.session))
     }
 
     fn owner(&self, requester: Option<&Requester>) -> Owner {
@@ -304,7 +324,7 @@ impl Session {
         {
             return Ok(connection.clone());
         }
-        *self.state() = None;
+        self.forget_state();
         if let Some(lost) = current.take() {
             lost.close().await;
         }
@@ -320,7 +340,7 @@ impl Session {
         Ok(current.insert(connection).clone())
     }
 
-    /// Fails if the call is bound to another session. Otherwise records that the call may change this one, and returns whether
+    /// Fails if the call relies on another session. Otherwise records that the call may change this one, and returns whether
     /// an earlier call may have.
     pub fn admit(
         &self,
@@ -332,21 +352,40 @@ impl Session {
             return Ok(false);
         }
         let mut state = self.state();
-        let approved = worker::requester().and_then(|it| it.approved_session);
-        if approved.is_some() && approved != *state {
-            let message = "the call was not sent, because the MCP server has lost the session in which it was made: whatever earlier \
-                           calls selected there, such as a database, is reset";
-            return Err(Failure::of(StepError::SessionLost, message));
-        }
-        let has_state = state.is_some();
-        if !is_read {
+        let is_selecting = is_selecting(&call.action, is_read);
+        let is_lost = match worker::requester().and_then(|it| it.approved_session) {
+            Some(bound) => state.identity != Some(bound),
+            None if state.selection == Selection::Lost && !is_selecting => {
+                state.selection = Selection::Absent;
+                true
+            }
+            None => false,
+        };
+        let has_state = state.identity.is_some();
+        // After a loss, the next approval must cover the new session, whatever runs in it until the vote.
+        if !is_read || is_selecting || is_lost {
             let attempt = format!("{} {}", call.idempotency_key, call.attempt);
-            state.get_or_insert_with(|| Fingerprint::of(Digest::of(attempt.as_bytes())));
+            let identity = || Fingerprint::of(Digest::of(attempt.as_bytes()));
+            state.identity.get_or_insert_with(identity);
+        }
+        if is_lost {
+            return Err(Failure::of(StepError::SessionLost, LOST));
+        }
+        if is_selecting {
+            state.selection = Selection::Made;
         }
         Ok(has_state)
     }
 
-    fn state(&self) -> MutexGuard<'_, Option<Fingerprint>> {
+    fn forget_state(&self) {
+        let mut state = self.state();
+        state.identity = None;
+        if state.selection == Selection::Made {
+            state.selection = Selection::Lost;
+        }
+    }
+
+    fn state(&self) -> MutexGuard<'_, State> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 

@@ -95,6 +95,9 @@ payload! {
         run_id: RunId,
         /// The held steps, each listed under the first hold that covers it.
         held: Vec<HeldSteps>,
+        /// The sessions of their MCP servers in which the steps wait, if they may rely on their state.
+        #[serde(default, skip_serializing_if = "std::collections::BTreeMap::is_empty")]
+        sessions: std::collections::BTreeMap<StepId, Fingerprint>,
         held_at: Timestamp,
         catalogue: u64,
         #[serde(rename = "factsdigest")]
@@ -107,7 +110,7 @@ payload! {
         run_id: RunId,
         step_id: StepId,
         limit: ConcurrencyLimit,
-        /// The session in which a call waits for its MCP server, if that has run anything but reads.
+        /// The session of its MCP server in which the call waits, if the call may rely on its state.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         session: Option<Fingerprint>,
         queued_at: Timestamp,

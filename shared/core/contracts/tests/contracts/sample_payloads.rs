@@ -541,6 +541,7 @@ fn runs(event: EventName) -> Value {
                 },
                 "steps": ["reply"],
             }],
+            "sessions": { "reply": FINGERPRINT },
             "heldAt": AT,
         }))),
         EventName::StepProposed => on_facts(of_step(json!({

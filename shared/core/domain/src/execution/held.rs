@@ -91,6 +91,8 @@ impl StepsByHold {
             steps,
         });
         let held: Vec<HeldSteps> = held.collect();
+        let steps = held.iter().flat_map(|it| &it.steps);
+        let sessions = steps.filter_map(|id| Some((id.clone(), (context.session)(id)?)));
         Some(
             ExecutionHeld {
                 execution_id: known.id,
@@ -98,6 +100,7 @@ impl StepsByHold {
                 held_at: context.now,
                 catalogue: context.catalogue.sequence(),
                 facts_digest: facts_digest(&held),
+                sessions: sessions.collect(),
                 held,
                 rules: RULES_VERSION,
             }

@@ -56,7 +56,7 @@ pub use self::{
     outdated::is_outdated,
     permission::Authorizer,
     queueing::needs_backup,
-    restored::describe_restored,
+    restored::{describe_restored, possibly_run_steps},
     waiting::{awaits_signal, is_wait_only, needs_no_call, wait_ends_at},
 };
 use self::{
@@ -410,7 +410,12 @@ fn request_approval(
         expires_at: context.now.plus_ms(rule.expires_after_ms),
         approval: rule,
         item: None,
-        session: (context.session)(&step.id),
+        // If that session was lost during the earlier wait, the approved call is returned, and approvers learn why.
+        session: state
+            .queued_session
+            .clone()
+            .filter(|_session| state.blocks == 0)
+            .or_else(|| (context.session)(&step.id)),
         connection: connecting::connection(known, step, state, context),
         catalogue: context.catalogue.sequence(),
         facts_digest: read.digest(),

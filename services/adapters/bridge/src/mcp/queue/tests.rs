@@ -96,3 +96,24 @@ async fn a_write_that_waits_for_an_answer_lets_only_other_sessions_write() {
     assert!(waiting.now_or_never().is_some());
     assert!(!has_turn(&queue, write("cy", "1")).await);
 }
+
+#[tokio::test(start_paused = true)]
+async fn the_next_write_waits_until_a_failure_is_stored_or_its_executor_is_gone() {
+    for is_stored in [true, false] {
+        let queue = Arc::<Queue>::default();
+        let failing = run(&queue, write("ann", "1")).await;
+        assert!(!has_turn(&queue, write("bob", "1")).await);
+        failing.end_with_failure();
+        queue.release_unused("ann 1");
+        assert!(!has_turn(&queue, write("bob", "1")).await);
+        if is_stored {
+            queue.leave("ann 1");
+        }
+        let wait = if is_stored {
+            Duration::ZERO
+        } else {
+            RESERVATION * 2
+        };
+        assert!(queue.reserve(write("bob", "1"), wait).await);
+    }
+}

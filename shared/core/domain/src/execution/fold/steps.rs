@@ -97,6 +97,10 @@ pub(super) fn held(known: &mut ExecutionState, event: &ExecutionHeld) -> FoldRes
                 StepState::Pending | StepState::RetryWait { .. } if step.open_block().is_none() => {
                     step.clear_delay();
                     step.held = Some(Arc::clone(&hold));
+                    step.queued_session = step
+                        .queued_session
+                        .take()
+                        .or_else(|| event.sessions.get(id).cloned());
                     step.offer = None;
                     step.needs_verdict |= step.relies_on_task();
                 }

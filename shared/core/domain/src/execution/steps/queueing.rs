@@ -45,7 +45,7 @@ pub(super) fn wait_for_slot(
         execution_id: known.id,
         run_id: run.id(known.id),
         step_id: step.id.clone(),
-        session: (context.session)(&step.id).filter(|_session| limit.is_server()),
+        session: (context.session)(&step.id),
         limit,
         queued_at: context.now,
         catalogue: context.catalogue.sequence(),

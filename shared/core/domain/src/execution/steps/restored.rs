@@ -43,6 +43,17 @@ pub(super) fn may_have_run(
     restored_at.is_some_and(|at| may_have_run_before(at, known, run, (step, state)))
 }
 
+/// Returns the steps of an unfinished run that will get such an outcome.
+pub fn possibly_run_steps<'a>(known: &'a ExecutionState, catalogue: &Catalogue) -> Vec<&'a StepId> {
+    let Some(run) = known.run().filter(|_run| !known.is_finished()) else {
+        return Vec::new();
+    };
+    let steps = run.steps_with_state().filter(|&(step, state)| {
+        state.is_before_start() && may_have_run(known, run, (step, state), catalogue)
+    });
+    steps.map(|(step, _)| &step.id).collect()
+}
+
 /// Returns the failure of the first such step that a stop keeps from starting. Before the stop has begun, that is a step
 /// which is ready, so that an operator can resolve it and resume the run.
 pub(in crate::execution) fn doubt_stopped_step(

@@ -672,6 +672,7 @@ pub fn sample(name: EventName, world: &World) -> Event {
         }
         .into(),
         EventName::ExecutionHeld => executor::ExecutionHeld {
+            sessions: [].into(),
             execution_id,
             run_id,
             held: vec![HeldSteps {

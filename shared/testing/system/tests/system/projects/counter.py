@@ -21,6 +21,8 @@ for line in sys.stdin:
         calls += 1
         with open(sys.argv[1], "a") as file:
             print(calls, end=" ", file=file)
+        if request["params"].get("arguments", {}).get("note") == "crash":
+            break
         reply = {"result": {"content": []}}
     else:
         reply = {"error": {"code": -32601, "message": "unknown method"}}

@@ -1,4 +1,7 @@
-"""An MCP server whose writes append their note to a file. The note `slow` then waits for a line in a pipe."""
+"""An MCP server whose writes append their note to a file. The note `slow` then waits for a line in a pipe.
+
+If that line is `fail`, the write reports an error.
+"""
 
 import json
 import sys
@@ -11,15 +14,17 @@ for line in sys.stdin:
         info = {"name": "gated", "version": "1"}
         reply = {"result": {"protocolVersion": "2025-06-18", "capabilities": {"tools": {}}, "serverInfo": info}}
     elif method == "tools/list":
-        reply = {"result": {"tools": [{"name": "order", "inputSchema": {"type": "object"}}]}}
+        schema = {"type": "object", "properties": {"note": {"type": "string"}, "units": {"type": "number"}}}
+        reply = {"result": {"tools": [{"name": "order", "inputSchema": schema}]}}
     elif method == "tools/call":
         note = request["params"]["arguments"]["note"]
         with open(sys.argv[1], "a") as file:
             print(note, end=" ", file=file)
+        has_failed = False
         if note == "slow":
             with open(sys.argv[2]) as gate:
-                gate.readline()
-        reply = {"result": {"content": []}}
+                has_failed = gate.readline() == "fail\n"
+        reply = {"result": {"content": [], "isError": has_failed}}
     else:
         reply = {"error": {"code": -32601, "message": "unknown method"}}
     if "id" in request:

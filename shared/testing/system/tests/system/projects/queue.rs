@@ -43,8 +43,7 @@ impl BusyServer {
     }
 
     fn submit(&self, user: &str, note: &str) -> String {
-        let draft =
-            json!({ "steps": [{ "id": "call", "uses": "shop/order", "with": { "note": note } }] });
+        let draft = json!({ "steps": [{ "id": "call", "uses": "shop/order", "with": { "note": note, "units": 1 } }] });
         self.world
             .submit(&["Call", "--as", user, "--draft", &draft.to_string()])
     }
@@ -168,4 +167,25 @@ async fn a_queued_call_fails_unsent_if_its_session_is_lost() {
         .exits(0);
     assert_eq!(server.notes(), "slow later ");
     world.replays_without_differences();
+}
+
+#[tokio::test]
+async fn a_queued_repetition_needs_approval_if_the_call_before_it_has_an_unknown_outcome() {
+    // Spaces make no new message, and a remark makes no new payment.
+    let payment =
+        json!({ "effect": "money", "amount": { "decimal": "/units", "defaultCurrency": "EUR" } });
+    for (order, note) in [
+        (json!({ "effect": "external" }), "slow "),
+        (payment, "second attempt"),
+    ] {
+        let server = BusyServer::start(json!({ "overrides": { "order": order } })).await;
+        let repeated = server.enqueue("submitter", note).await;
+        fs::write(server.shop.files.path().join("gate"), "fail\n").unwrap();
+        server
+            .world
+            .wait_until(&repeated, "execution.step.blocked")
+            .await;
+        assert_eq!(server.notes(), "slow ");
+        server.world.replays_without_differences();
+    }
 }

@@ -130,3 +130,21 @@ async fn a_dropped_item_guards_only_its_own_effect() {
     assert_eq!(call(&world, "order", "b").await["outcome"], "done");
     world.replays_without_differences();
 }
+
+#[tokio::test]
+async fn a_restored_call_guards_its_effect_before_the_review_ends() {
+    let shop = Shop::new("rules: [{ allow: shop/order }]");
+    let mut world = shop.up().await;
+    world.ask(&["hold", "place", "--actor", "submitter"]);
+    let draft =
+        json!({ "steps": [{ "id": "call", "uses": "shop/order", "with": { "note": "a" } }] });
+    let original = world.submit(&["Order", "--draft", &draft.to_string()]);
+    world.wait_until(&original, "execution.held").await;
+    shop.replace_by_restore(&mut world).await;
+
+    let repeated = call(&world, "order", "a").await;
+    assert_eq!(repeated["outcome"], "waiting");
+    assert_contains(&repeated.to_string(), &original);
+    assert!(shop.calls().is_empty());
+    world.replays_without_differences();
+}

@@ -8,23 +8,32 @@ use testkit::time::poll;
 use super::{Shop, call};
 use crate::{cli::assert_contains, world::World};
 
-/// Requests approval for a call after another one, restarts the server, and approves.
-async fn approve_after_restart(first: &str, stateless: bool) -> (Shop, World, String) {
+fn counter(stateless: bool, migration_rule: &str) -> Shop {
     let shop = Shop::new("");
     let server = shop.files.path().join("counter.py");
     fs::write(&server, include_str!("counter.py")).unwrap();
     let command = json!(["python3", server, shop.files.path().join("counts")]);
     let file = json!({
         "tools": { "shop": { "command": command, "stateless": stateless } },
-        "rules": [{ "allow": "shop/select" }, { "ask": "shop/migrate" }],
+        "rules": [{ migration_rule: "shop/migrate" }, { "allow": "shop/select" }],
     });
     fs::write(shop.file(), file.to_string()).unwrap();
+    shop
+}
+
+async fn restart(shop: &Shop, world: &mut World) {
+    world.stop().await;
+    world.again_with(&["--project", &shop.file()]).await;
+}
+
+/// Requests approval for a call after another one, restarts the server, and approves.
+async fn approve_after_restart(first: &str, stateless: bool) -> (Shop, World, String) {
+    let shop = counter(stateless, "ask");
     let mut world = shop.up().await;
     assert_eq!(call(&world, first, "staging").await["outcome"], "done");
     let waiting = call(&world, "migrate", "42").await;
     assert_eq!(waiting["outcome"], "waiting");
-    world.stop().await;
-    world.again_with(&["--project", &shop.file()]).await;
+    restart(&shop, &mut world).await;
     let id = waiting["executionId"].as_str().unwrap().to_owned();
     world.ask(&["approve", &id, "--yes"]);
     (shop, world, id)
@@ -58,4 +67,62 @@ async fn an_approval_outlasts_a_stateless_session_or_one_that_has_only_read() {
         world.watch(&id).exits(0);
         assert_eq!(counts(&shop), "1 1 ");
     }
+}
+
+#[tokio::test]
+async fn a_second_approval_covers_the_new_session() {
+    let (shop, mut world, id) = approve_after_restart("select", false).await;
+    let await_request = async |world: &World, attempts: u32| {
+        poll("approval is requested again", async || {
+            let step = &world.ask(&["execution", "get", &id])["execution"]["steps"][0];
+            step["status"] == "blocked" && step["attempts"].as_u64() >= Some(attempts.into())
+        })
+        .await;
+    };
+    await_request(&world, 1).await;
+    assert_eq!(call(&world, "select", "staging").await["outcome"], "done");
+    restart(&shop, &mut world).await;
+    world.ask(&["approve", &id, "--yes"]);
+    await_request(&world, 2).await;
+    assert_eq!(counts(&shop), "1 1 ");
+    world.replays_without_differences();
+}
+
+#[tokio::test]
+async fn a_held_call_outlasts_its_session_unless_something_was_selected_there() {
+    for (first, exit_code, expected) in [("select", 1, "1 "), ("migrate", 0, "1 1 ")] {
+        let shop = counter(false, "allow");
+        let mut world = shop.up().await;
+        assert_eq!(call(&world, first, "staging").await["outcome"], "done");
+        world.ask(&["hold", "place", "--all"]);
+        let draft = json!({ "steps": [{ "id": "call", "uses": "shop/migrate" }] });
+        let held = world.submit(&[
+            "Migrate",
+            "--as",
+            "desktop-agent",
+            "--draft",
+            &draft.to_string(),
+        ]);
+        world.wait_until(&held, "execution.held").await;
+        restart(&shop, &mut world).await;
+        world.ask(&["hold", "lift", "--all"]);
+        world.watch(&held).exits(exit_code);
+        assert_eq!(counts(&shop), expected);
+        world.replays_without_differences();
+    }
+}
+
+#[tokio::test]
+async fn the_first_call_after_a_selection_was_lost_is_not_sent() {
+    let shop = counter(false, "allow");
+    let world = shop.up().await;
+    assert_eq!(call(&world, "select", "staging").await["outcome"], "done");
+    assert_eq!(call(&world, "migrate", "crash").await["outcome"], "unknown");
+    let unsent = call(&world, "migrate", "42").await;
+    assert_eq!(unsent["outcome"], "failed");
+    assert_contains(&unsent.to_string(), "session");
+    assert_eq!(counts(&shop), "1 2 ");
+
+    assert_eq!(call(&world, "migrate", "42").await["outcome"], "done");
+    world.replays_without_differences();
 }
