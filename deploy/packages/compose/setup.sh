@@ -60,7 +60,7 @@ broker=$(controlplane broker-config --passwords secrets/passwords --listen 0.0.0
   --workspace "$workspace" --principals secrets/users.json)
 printf '%s\n' "$broker" > secrets/nats-server.conf
 {
-  echo 'pid /tmp/nginx.pid; events {} http { access_log off;'
+  echo 'pid /tmp/nginx.pid; worker_rlimit_nofile 8192; events { worker_connections 8000; } http { access_log off;'
   for kind in client_body proxy fastcgi uwsgi scgi; do
     echo "${kind}_temp_path /tmp/$kind;"
   done

@@ -5,7 +5,7 @@
 # Usage: ingress.sh ROUTES_FILE
 set -eu
 {
-  echo 'pid /tmp/nginx.pid; events {} http { access_log off;'
+  echo 'pid /tmp/nginx.pid; worker_rlimit_nofile 8192; events { worker_connections 8000; } http { access_log off;'
   for kind in client_body proxy fastcgi uwsgi scgi; do
     echo "${kind}_temp_path /tmp/$kind;"
   done

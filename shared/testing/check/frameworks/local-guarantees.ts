@@ -49,7 +49,8 @@ async function outcomeOf(uses: string): Promise<unknown> {
     return latest && ['completed', 'failed'].includes(latest.status) ? latest : undefined;
   });
   const { execution, values } = await approver.ask('execution.get', { executionId, includePayloads: true });
-  return execution.mayHaveBeenDone?.length ? 'unknown' : values?.[0]?.output;
+  if (execution.mayHaveBeenDone?.length) return 'unknown';
+  return execution.status === 'failed' ? 'failed' : values?.[0]?.output;
 }
 
 function anyInput(execute: (input: never) => unknown) {
@@ -115,8 +116,8 @@ async function recordsRealOutcomes(): Promise<void> {
   install(await tools.several.execute({}), 'write', tools);
   for (const [action, { execute }] of Object.entries(tools).slice(0, cases.length)) {
     const output = action.startsWith('generator') ? ['fine'] : 'fine';
-    const expected = action.endsWith('fine') ? output : 'unknown';
-    assert.deepEqual(await execute({}).catch(() => 'unknown'), expected, action);
+    const expected = action.endsWith('fine') ? output : 'failed';
+    assert.deepEqual(await execute({}).catch(() => 'failed'), expected, action);
     assert.deepEqual(await outcomeOf(`results-ts/${action}`), expected, action);
   }
   await tools.several.execute({});

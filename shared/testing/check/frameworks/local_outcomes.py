@@ -91,7 +91,7 @@ async def records_real_outcomes() -> None:
             result = await consume(function(text))
         except OSError:
             status, message = outcome_of(f"shapes/{action}")
-            assert (text, status) == ("broken", "unknown") and "broken" in message, (action, status, message)
+            assert (text, status) == ("broken", "failed") and "broken" in message, (action, status, message)
         else:
             assert result in ("fine", ["fine"]), (action, result)
             assert outcome_of(f"shapes/{action}") == ("completed", result), action

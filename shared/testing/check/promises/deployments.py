@@ -261,7 +261,7 @@ class Services(Deployment):
         config = self.scratch / "nginx.conf"
         config.write_text(
             f"daemon off; master_process off; pid {self.scratch}/nginx.pid; error_log stderr;\n"
-            f"events {{}}\nhttp {{\naccess_log off;\n{text}}}\n"
+            f"events {{ worker_connections 8000; }}\nhttp {{\naccess_log off;\n{text}}}\n"
         )
         self.spawn("nginx", [nginx, "-c", str(config)], "")
         until(lambda: responds(f"{self.url}/openapi.json"), "nginx to listen")

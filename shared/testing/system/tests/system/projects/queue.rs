@@ -143,6 +143,12 @@ async fn a_call_ends_as_unknown_soon_after_its_runner_is_killed() {
     world.wait_until(id, "execution.failed").await;
     assert_eq!(world.ask(&["log", id])["outcome"], "unknown");
     assert_eq!(server.notes(), "slow ");
+    // The server has outlived its runner.
+    for (pid, name) in processes_of(server.shop.files.path()) {
+        if name.contains("python") {
+            kill9(pid);
+        }
+    }
 }
 
 #[tokio::test]
