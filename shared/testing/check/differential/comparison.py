@@ -117,9 +117,14 @@ class Comparison:
 
     async def compare_request(self, number: int, request: Request) -> None:
         client = self.random.choice(self.governed)
-        direct, governed = await asyncio.gather(
-            send(self.direct, request), send_governed(client, self.approver, self.server, request)
-        )
+        try:
+            direct, governed = await asyncio.gather(
+                send(self.direct, request), send_governed(client, self.approver, self.server, request)
+            )
+        except TimeoutError:
+            print(f"{self.server}: step {number}, {request.name}, did not finish. The latest calls:", flush=True)
+            await asyncio.to_thread(subprocess.run, ["controlplane", "log", "-n", "10"], check=False)
+            raise
         one, other = self.observe(direct, self.sandboxes[0]), self.observe(governed, self.sandboxes[1])
         other["result"] = without_additions(other["result"], envelope=True)
         one["result"] = without_additions(one["result"], envelope=True)
