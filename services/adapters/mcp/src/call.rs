@@ -324,11 +324,8 @@ impl Request {
         };
         let acquiring = timeout(limit, allowance.submissions.acquire());
         let acquired = self.context.ct.run_until_cancelled(acquiring).await;
-        let is_cancelled = self
-            .request_id()
-            .is_some_and(|it| self.requests.is_being_cancelled(&it));
         match acquired {
-            Some(acquired) if !is_cancelled => Ok(acquired.ok().and_then(Result::ok)),
+            Some(acquired) if !self.is_cancelled() => Ok(acquired.ok().and_then(Result::ok)),
             _ => Err(ErrorData::internal_error("the request was cancelled", None)),
         }
     }
@@ -380,7 +377,7 @@ impl Request {
             && record.collected_at.is_none()
             && !result::is_outcome_unknown(output)
             && self.is_requester(output)
-            && !self.context.ct.is_cancelled()
+            && !self.is_cancelled()
         {
             let api = self.api.clone();
             let id = record.execution_id;
@@ -463,6 +460,12 @@ impl Request {
     pub fn supports_tasks(&self) -> bool {
         let client = self.context.client_capabilities();
         client.is_some_and(|client| client.supports_tasks())
+    }
+
+    /// Returns whether this process knows that the client has cancelled the request.
+    fn is_cancelled(&self) -> bool {
+        let id = self.request_id();
+        self.context.ct.is_cancelled() || id.is_some_and(|it| self.requests.is_being_cancelled(&it))
     }
 
     fn request_id(&self) -> Option<Fingerprint> {

@@ -123,7 +123,7 @@ class Comparison:
             )
         except TimeoutError:
             print(f"{self.server}: step {number}, {request.name}, did not finish. The latest calls:", flush=True)
-            await asyncio.to_thread(subprocess.run, ["controlplane", "log", "-n", "10"], check=False)
+            await asyncio.to_thread(subprocess.run, ["controlplane", "execution", "list"], check=False)
             raise
         one, other = self.observe(direct, self.sandboxes[0]), self.observe(governed, self.sandboxes[1])
         other["result"] = without_additions(other["result"], envelope=True)

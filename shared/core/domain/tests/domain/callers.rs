@@ -1,14 +1,16 @@
 //! Tests for identical requests, and for the requester's reports that determine whether they join an execution.
 
 use contracts::{
+    canonical::Digest,
     events::intake::CallerState::{self, Collected, Disconnected, Waiting},
+    ids::Fingerprint,
     operations::intent::Join,
     plan::Status,
 };
 use domain::execution::intake::{self, JOIN_WINDOW_MS};
 
 use super::kit::{
-    HOUR, World, actor, assist, at, given_blocked, given_running, retried, retrying, step,
+    HOUR, World, actor, assist, at, given, given_blocked, given_running, retried, retrying, step,
 };
 
 /// Reports as the requester, and returns the number of events.
@@ -136,4 +138,22 @@ fn a_client_that_reconnects_for_each_poll_does_not_fill_the_history() {
         report(&mut world, Waiting);
     }
     assert!(world.log.len() <= 1001, "{}", world.log.len());
+}
+
+#[test]
+fn polls_interrupt_a_pending_verdict_only_once() {
+    let mut world = given(&[step("a")])
+        .evaluated()
+        .catalogue(|it| it.activate("other"))
+        .when_woken(1);
+    let recorded = ["first", "second", "third"].map(|poll| {
+        let request = Fingerprint::of(Digest::of(poll.as_bytes()));
+        let report = (Waiting, Some(&request));
+        let events =
+            intake::report_caller(world.execution(), report, &actor("sam"), world.time()).unwrap();
+        let count = events.len();
+        world.store_all(events);
+        count
+    });
+    assert_eq!(recorded, [1, 0, 0]);
 }

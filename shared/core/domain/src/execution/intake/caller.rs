@@ -27,8 +27,8 @@ use super::{
 };
 use crate::{
     execution::{
-        state::{Caller, ExecutionState},
-        step::Step,
+        state::{Caller, ExecutionState, Stage},
+        step::{Step, StepState},
     },
     record,
 };
@@ -132,8 +132,11 @@ pub fn report_caller(
         .find(|it| Some(&it.0) == request_id)
         .map(|it| it.1);
     let is_below_limit = known.head.version < DISCONNECTS_UNTIL_VERSION;
-    let is_news =
-        request_id.is_some() && earlier != Some(state) && is_below_limit && !known.is_finished();
+    let is_news = request_id.is_some()
+        && earlier != Some(state)
+        && is_below_limit
+        && !known.is_finished()
+        && !(state == CallerState::Waiting && has_interrupted_decision(known));
     let is_change = match state {
         // Nobody reads the response to that request.
         _ if earlier == Some(CallerState::Disconnected) => false,
@@ -153,6 +156,19 @@ pub fn report_caller(
         rules: RULES_VERSION,
     };
     Ok(is_change.then(|| event.into()).into_iter().collect())
+}
+
+/// Returns whether an event has already made the planner or the verifier start its pending decision again. If each poll did so,
+/// a decision that takes longer than the polling interval would never be stored.
+fn has_interrupted_decision(known: &ExecutionState) -> bool {
+    if matches!(
+        known.stage,
+        Stage::Received | Stage::Drafted { .. } | Stage::Compiled { .. }
+    ) {
+        return !known.requests.is_empty();
+    }
+    let mut steps = known.steps().into_iter().flatten();
+    steps.any(|(_, it)| matches!(it.state, StepState::Proposed { version, .. } if version < known.head.version))
 }
 
 /// Returns what an in-process call repeats if it had to wait for this identical one, unless that had no effect.
