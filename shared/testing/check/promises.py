@@ -50,12 +50,15 @@ def check(site: Deployment, names: list[str], promises: list[int]) -> None:
             print(f"  {name:<12} {result}", *wrong, sep="\n    ", flush=True)
             failures += bool(wrong)
     expect(not failures, f"{failures} cells failed")
-    site.run("controlplane", "replay", "--all")
 
 
 def check_during_bursts(site: Deployment, names: list[str], promises: list[int]) -> None:
     with bursts.in_background(site):
         check(site, names, promises)
+
+
+def replay(site: Deployment) -> None:
+    site.run("controlplane", "replay", "--all")
 
 
 def main() -> int:
@@ -73,7 +76,8 @@ def main() -> int:
         if chosen.burst:
             parts.append(("a burst waits instead of failing", partial(bursts.each_call_runs_once, site)))
         run = check_during_bursts if chosen.burst else check
-        parts.append(("the promises hold, and the log replays", partial(run, site, routes, promises)))
+        parts.append(("the promises hold", partial(run, site, routes, promises)))
+        parts.append(("the log replays", partial(replay, site)))
         return 0 if run_parts(parts, site.processes) else 1
 
 
