@@ -63,6 +63,7 @@ use self::{
     open_error::OpenError,
     queue::{Need, Queue, Turn},
     routing::Listener,
+    selection::{Marker, is_selecting},
     sessions::{Session, SessionPool},
 };
 use crate::{
@@ -70,6 +71,7 @@ use crate::{
     accounts::Account,
     file::{BridgeFileError, McpAction, McpTools},
     milliseconds,
+    store::Store,
 };
 
 /// The reconnect delay, which doubles after each attempt.
@@ -82,16 +84,19 @@ pub struct Server {
     is_personal: bool,
     actions: BTreeMap<ActionName, McpAction>,
     queue: Arc<Queue>,
+    /// Present if one of the tools selects something.
+    selections: Option<Store>,
     /// The actions whose tools differed from the signed ones when they were last compared.
     changed: Mutex<BTreeSet<ActionName>>,
 }
 
 impl Server {
-    pub fn new(tools: McpTools, is_personal: bool) -> Result<Self, BridgeFileError> {
+    pub fn new(tools: McpTools, is_personal: bool, store: &Store) -> Result<Self, BridgeFileError> {
         let endpoint = Endpoint::new(&tools.server, tools.start_timeout_ms, tools.client)?;
         Ok(Self {
             sessions: Arc::new(SessionPool::new(endpoint, is_personal)),
             is_personal,
+            selections: selections(&tools.actions, store),
             actions: tools.actions,
             queue: Arc::default(),
             changed: Mutex::default(),
@@ -100,10 +105,11 @@ impl Server {
 
     /// Returns a server that shares these sessions but has the actions of another version of the skill.
     #[must_use]
-    pub fn with_actions(&self, actions: BTreeMap<ActionName, McpAction>) -> Self {
+    pub fn with_actions(&self, actions: BTreeMap<ActionName, McpAction>, store: &Store) -> Self {
         Self {
             sessions: Arc::clone(&self.sessions),
             is_personal: self.is_personal,
+            selections: selections(&actions, store),
             actions,
             queue: Arc::clone(&self.queue),
             changed: Mutex::default(),
@@ -277,8 +283,7 @@ impl Server {
             if mcp_action.method.is_tool() && !is_signed(tool, mcp_action) {
                 return Err(tool_changed_failure(&mcp_action.tool, tool.is_some()));
             }
-            crate::check_start_window()?;
-            let has_state = session.admit(call, &connection, is_read)?;
+            let has_state = self.admit((session, &connection), call, is_read).await?;
             let (messages, received) = mpsc::channel(exchange::MESSAGES_MAX);
             let exchange = Exchange {
                 turn,
@@ -335,6 +340,36 @@ impl Server {
         }
     }
 
+    /// Makes the last checks before a call is sent. See [`Session::admit`] for the result.
+    async fn admit(
+        &self,
+        (session, connection): (&Session, &McpConnection),
+        call: &Call,
+        is_read: bool,
+    ) -> Result<bool, Failure> {
+        let requester = worker::requester()
+            .filter(|_requester| self.sessions.is_separate)
+            .map(|it| it.session);
+        let marker = self
+            .selections
+            .as_ref()
+            .map(|it| Marker::new(it, &call.skill, requester));
+        if let Some(marker) = &marker {
+            Box::pin(session.track_selection(
+                connection,
+                marker,
+                is_selecting(&call.action, is_read),
+            ))
+            .await;
+        }
+        crate::check_start_window()?;
+        let admitted = session.admit(call, connection, is_read);
+        if let Some(marker) = marker.filter(|_marker| admitted.is_err()) {
+            Box::pin(session.settle_loss(&marker)).await;
+        }
+        admitted
+    }
+
     /// Connects, and returns the action's tool as the server currently lists it.
     async fn prepare(
         &self,
@@ -357,6 +392,13 @@ impl Server {
         }
         Ok((connection, tool))
     }
+}
+
+fn selections(actions: &BTreeMap<ActionName, McpAction>, store: &Store) -> Option<Store> {
+    let mut names = actions.keys();
+    names
+        .any(|it| is_selecting(it.as_str(), false))
+        .then(|| store.clone())
 }
 
 fn is_signed(tool: Option<ListedTool>, action: &McpAction) -> bool {

@@ -128,6 +128,7 @@ impl Bridge {
                     &key,
                     tools,
                     accounts.is_personal(),
+                    &store,
                 )?),
                 Tools::Http(api) => Tool::Http(http::Api::new(api)?),
             };
@@ -479,19 +480,20 @@ fn shared_server(
     key: &SkillKey,
     tools: McpTools,
     is_personal: bool,
+    store: &Store,
 ) -> Result<mcp::Server, BridgeFileError> {
     let mut known = servers.iter();
     if let Some((.., server)) = known.find(|it| {
         it.0 == *key && it.1 == tools.server && it.2.sessions.endpoint.client == tools.client
     }) {
-        return Ok(server.with_actions(tools.actions));
+        return Ok(server.with_actions(tools.actions, store));
     }
     let description = tools.server.clone();
-    let server = mcp::Server::new(tools, is_personal)?;
+    let server = mcp::Server::new(tools, is_personal, store)?;
     servers.push((
         key.clone(),
         description,
-        server.with_actions(BTreeMap::new()),
+        server.with_actions(BTreeMap::new(), store),
     ));
     Ok(server)
 }

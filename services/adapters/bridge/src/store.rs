@@ -13,7 +13,10 @@ use std::{
     sync::{Arc, OnceLock},
 };
 
-use contracts::{facts::facts_digest, ids::PrincipalId, shared_state::CREDENTIALS_KEY_VARIABLE};
+use contracts::{
+    canonical::Digest, facts::facts_digest, ids::PrincipalId,
+    shared_state::CREDENTIALS_KEY_VARIABLE,
+};
 use serde::{Serialize, de::DeserializeOwned};
 use serde_json::{Value, json};
 pub use shared_state::StoreError;
@@ -153,6 +156,18 @@ impl Store {
         Section {
             store: self.clone(),
             path: format!("{}/{}", facts_digest(&user), facts_digest(&skill)),
+        }
+    }
+
+    /// Returns the section for the state of a requester's session.
+    pub(crate) fn session_section(&self, skill: &str, requester: Option<Digest>) -> Section {
+        Section {
+            store: self.clone(),
+            path: format!(
+                "{}/{}",
+                facts_digest(&("session", requester)),
+                facts_digest(&skill)
+            ),
         }
     }
 

@@ -242,7 +242,9 @@ result.structured_content = None;
             step.may_have_been_done.is_some()
                 || (step.attempts > 0 && step.status != StepStatus::RetryWait)
         };
-        let headline = if steps.any(has_started) {
+        let headline = if self.output.execution.is_restored == Some(true) {
+            "OUTCOME NOT KNOWN YET (it may have run before the control plane was restored from a backup)"
+        } else if steps.any(has_started) {
             "NOT FINISHED YET"
         } else {
             "NOT EXECUTED YET"

@@ -66,9 +66,7 @@ fn is_payment_or_message(action: &ActionSummary, inputs: Option<&Value>) -> bool
     let mut targets = action.targets.iter().flatten();
     let has_recipient =
         targets.any(|(pointer, kind)| kind.base() == "recipient" && is_set(pointer));
-    action.effect == Effect::Money
-        || action.labels.contains("money")
-        || (action.effect > Effect::Write && has_recipient)
+    action.effect.moves_money(&action.labels) || (action.effect > Effect::Write && has_recipient)
 }
 
 async fn has_later_write(api: &Api, record: &ExecutionRecord) -> Option<bool> {

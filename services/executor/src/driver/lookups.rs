@@ -5,14 +5,15 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use contracts::{
     event::Event,
-    events::executor::StepBlocked,
+    events::executor::{FailureCode, StepBlocked},
     ids::{Fingerprint, StepId},
     subject::AggregateId,
     task::RepeatedCall,
 };
 use domain::{
     catalogue::Catalogue,
-    execution::{Execution, ExecutionState, Step},
+    execution::{Execution, ExecutionState},
+    repeats::steps_of_failure,
 };
 use host::{process::Host, processing_error::ProcessingError};
 
@@ -31,6 +32,8 @@ pub(super) struct Lookups {
     sessions: BTreeMap<StepId, Option<Fingerprint>>,
     /// For other waits.
     selections: BTreeMap<StepId, Option<Fingerprint>>,
+    /// The version at which the effects of a failing run were recorded. Unlike the other results, it outlasts a wait.
+    recorded_failure: Option<u64>,
     pub backup: Backup,
     pub server: ServerQueue,
 }
@@ -42,6 +45,8 @@ enum Lookup<'e> {
     Selection(&'e StepId),
     Backup,
     Turn(&'e StepId),
+    /// Nothing is read, but the failure must not be stored before the run's effects are.
+    Failure(FailureCode),
 }
 
 impl Lookups {
@@ -50,6 +55,7 @@ impl Lookups {
             earlier_calls: BTreeMap::new(),
             sessions: BTreeMap::new(),
             selections: BTreeMap::new(),
+            recorded_failure: None,
             backup: Backup::default(),
             server: ServerQueue::new(usage),
         }
@@ -82,7 +88,7 @@ impl Lookups {
 
     #[expect(
         clippy::wildcard_enum_match_arm,
-        reason = "other events neither start a call nor make it wait"
+        reason = "other events neither start a call, nor make it wait, nor fail its run"
     )]
     fn missing<'e>(
         &self,
@@ -107,6 +113,11 @@ impl Lookups {
                     .filter(lacks_selection)
                     .map(Lookup::Selection);
             }
+            Event::ExecutionFailed(failed) => {
+                let is_missing = self.recorded_failure != Some(known.head.version)
+                    && steps_of_failure(known, failed.error_code).next().is_some();
+                return is_missing.then_some(Lookup::Failure(failed.error_code));
+            }
             Event::StepStarted(it) if !it.takeover => &it.step_id,
             Event::StepOffered(it) => &it.step_id,
             Event::StepBlocked(request) => {
@@ -121,7 +132,6 @@ impl Lookups {
             return Some(Lookup::Backup);
         }
         if !self.earlier_calls.contains_key(step)
-            && !known.step(step).is_some_and(Step::is_reviewed)
             && let Some(effect) = domain::repeats::aggregate(known, step, catalogue)
         {
             return Some(Lookup::EarlierCall(step, effect));
@@ -146,7 +156,7 @@ impl Driver<'_> {
         for event in events {
             match self.lookups.missing(known, event, catalogue) {
                 Some(Lookup::EarlierCall(step, effect)) => {
-                    let found = repeats::find_earlier_call(self.host, known, &effect).await?;
+                    let found = repeats::find_earlier_call(self.host, known, step, &effect).await?;
                     self.lookups.earlier_calls.insert(step.clone(), found);
                 }
                 Some(Lookup::Session(step, request)) => {
@@ -159,6 +169,11 @@ impl Driver<'_> {
                 }
                 Some(Lookup::Backup) => self.lookups.backup.wait(self.host, known, catalogue).await,
                 Some(Lookup::Turn(step)) => self.lookups.server.ask(self.host, step).await,
+                Some(Lookup::Failure(code)) => {
+                    let steps = steps_of_failure(known, code).collect();
+                    repeats::record_all(self.host, known, steps, catalogue).await?;
+                    self.lookups.recorded_failure = Some(known.head.version);
+                }
                 None => continue,
             }
             was_missing = true;

@@ -3,12 +3,17 @@
 use std::collections::BTreeSet;
 
 use contracts::{
-    event::Event, ids::StepId, record::Cause, subject::AggregateId, task::RepeatedCall,
+    event::Event,
+    events::executor::GuardedCall,
+    ids::{ExecutionId, StepId},
+    record::Cause,
+    subject::AggregateId,
+    task::RepeatedCall,
 };
 use domain::{
     catalogue::Catalogue,
-    execution::{Execution, ExecutionState, steps},
-    repeats::{self, Repeats},
+    execution::{Execution, ExecutionState, Step, steps},
+    repeats::{self, Repeats, Role},
 };
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 use host::{
@@ -45,7 +50,13 @@ impl Driver<'_> {
             && repeats::leaves_unknown(known, failure)
         {
             let catalogue = self.facts().await?.catalogue;
-            guard(self.host, known, &failure.step_id, &catalogue).await?;
+            record(
+                self.host,
+                known,
+                (&failure.step_id, Role::Guard),
+                &catalogue,
+            )
+            .await?;
         }
         Ok(())
     }
@@ -60,7 +71,7 @@ impl Driver<'_> {
         };
         let catalogue = self.facts().await?.catalogue;
         for step in steps::possibly_run_steps(known, &catalogue) {
-            guard(self.host, known, step, &catalogue).await?;
+            record(self.host, known, (step, Role::Guard), &catalogue).await?;
         }
         self.guarded.has_restored_steps = known.run().is_some();
         Ok(())
@@ -75,14 +86,10 @@ impl Driver<'_> {
         if count > self.guarded.count {
             let catalogue = self.facts().await?.catalogue;
             let rejected = repeats::rejected_steps(known);
-            let guards: Vec<_> = rejected
+            let added = rejected
                 .difference(&self.guarded.steps)
-                .map(|step| guard(self.host, known, step, &catalogue))
-                .collect();
-            stream::iter(guards)
-                .buffer_unordered(GUARDS_MAX)
-                .try_collect::<()>()
-                .await?;
+                .map(|it| (it, Role::Guard));
+            record_all(self.host, known, added.collect(), &catalogue).await?;
             self.guarded.steps = rejected;
         }
         self.guarded.count = count;
@@ -90,18 +97,57 @@ impl Driver<'_> {
     }
 }
 
-/// Returns the call of another execution because of which `effect` needs approval.
+/// Returns the call of another execution because of which a step needs approval. If there is none, records that the step
+/// starts, in the same version of the aggregate. Of two concurrent retries, one therefore finds the other.
 pub(super) async fn find_earlier_call(
     host: &Host,
     known: &ExecutionState,
+    step: &StepId,
     effect: &AggregateId,
 ) -> Result<Option<RepeatedCall>, ProcessingError> {
-    let guarded = load(host, effect).await?.state;
-    let others: Vec<_> = guarded
-        .calls(host.now())
-        .filter(|it| it.execution_id != known.id)
-        .collect();
-    for call in others {
+    let is_reviewed = known.step(step).is_some_and(Step::is_reviewed);
+    let is_retry = repeats::is_unreviewed_retry(known, step);
+    for _ in 0..ATTEMPTS_MAX {
+        let tracked = load(host, effect).await?;
+        let now = host.now();
+        let mut found = None;
+        if !is_reviewed {
+            found = find(
+                host,
+                known,
+                tracked.state.calls(now).collect(),
+                repeats::obstacle,
+            )
+            .await?;
+        }
+        if found.is_none() && is_retry {
+            found = find(
+                host,
+                known,
+                tracked.state.successors(now).collect(),
+                repeats::successor_obstacle,
+            )
+            .await?;
+        }
+        if found.is_some()
+            || try_add(host, (effect, tracked), (known.id, step), Role::Successor).await?
+        {
+            return Ok(found);
+        }
+    }
+    Err(conflicts(effect))
+}
+
+async fn find(
+    host: &Host,
+    known: &ExecutionState,
+    calls: Vec<&GuardedCall>,
+    obstacle: fn(&GuardedCall, &Execution) -> Option<RepeatedCall>,
+) -> Result<Option<RepeatedCall>, ProcessingError> {
+    for call in calls {
+        if call.execution_id == known.id {
+            continue;
+        }
         let id = AggregateId::execution(known.workspace.clone(), call.execution_id);
         let execution = match aggregate::load_confirmed(host.journal.as_ref(), &id).await {
             Ok(execution) => execution,
@@ -112,44 +158,76 @@ pub(super) async fn find_earlier_call(
                 return Err(error.into());
             }
         };
-        if let Some(found) = repeats::obstacle(call, &execution) {
+        if let Some(found) = obstacle(call, &execution) {
             return Ok(Some(found));
         }
     }
     Ok(None)
 }
 
-async fn guard(
+pub(super) async fn record_all(
     host: &Host,
     known: &ExecutionState,
-    step: &StepId,
+    steps: Vec<(&StepId, Role)>,
+    catalogue: &Catalogue,
+) -> Result<(), ProcessingError> {
+    let records: Vec<_> = steps
+        .into_iter()
+        .map(|it| record(host, known, it, catalogue))
+        .collect();
+    stream::iter(records)
+        .buffer_unordered(GUARDS_MAX)
+        .try_collect()
+        .await
+}
+
+async fn record(
+    host: &Host,
+    known: &ExecutionState,
+    (step, role): (&StepId, Role),
     catalogue: &Catalogue,
 ) -> Result<(), ProcessingError> {
     let Some(effect) = repeats::aggregate(known, step, catalogue) else {
         return Ok(());
     };
     for _ in 0..ATTEMPTS_MAX {
-        let mut tracked = load(host, &effect).await?;
-        let now = tracked.decision_timestamp(host.now(), None);
-        let Some(event) = tracked.state.add(known.id, step, now) else {
+        let tracked = load(host, &effect).await?;
+        if try_add(host, (&effect, tracked), (known.id, step), role).await? {
             return Ok(());
-        };
-        let writer = Writer {
-            host,
-            aggregate: &effect,
-            cause: &Cause::default(),
-            parent: Parent::Trace,
-            now,
-        };
-        match tracked.append(&writer, event).await {
-            Ok(_) => return Ok(()),
-            Err(WriteError::Conflict { .. }) => {}
-            Err(error) => return Err(error.into()),
         }
     }
-    Err(ProcessingError::Transient(format!(
+    Err(conflicts(&effect))
+}
+
+/// Returns `false` if another driver has written first.
+async fn try_add(
+    host: &Host,
+    (effect, mut tracked): (&AggregateId, Tracked<Repeats>),
+    step: (ExecutionId, &StepId),
+    role: Role,
+) -> Result<bool, ProcessingError> {
+    let now = tracked.decision_timestamp(host.now(), None);
+    let Some(event) = tracked.state.add(step, role, now) else {
+        return Ok(true);
+    };
+    let writer = Writer {
+        host,
+        aggregate: effect,
+        cause: &Cause::default(),
+        parent: Parent::Trace,
+        now,
+    };
+    match tracked.append(&writer, event).await {
+        Ok(_) => Ok(true),
+        Err(WriteError::Conflict { .. }) => Ok(false),
+        Err(error) => Err(error.into()),
+    }
+}
+
+fn conflicts(effect: &AggregateId) -> ProcessingError {
+    ProcessingError::Transient(format!(
         "repeated conflicts with other writers of `{effect}`"
-    )))
+    ))
 }
 
 async fn load(host: &Host, effect: &AggregateId) -> Result<Tracked<Repeats>, ProcessingError> {

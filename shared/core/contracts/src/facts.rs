@@ -167,7 +167,7 @@ impl StepFacts {
 
     /// Returns whether the step moves money, according to its effect or its label.
     pub fn moves_money(&self) -> bool {
-        self.effect == Effect::Money || self.labels.contains("money")
+        self.effect.moves_money(&self.labels)
     }
 
     /// Returns whether the step is a payment, a message or an irreversible call. Its tool can report an error after the

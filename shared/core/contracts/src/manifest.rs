@@ -382,6 +382,13 @@ pub enum Effect {
     Irreversible,
 }
 
+impl Effect {
+    /// Returns whether an action with this effect and these labels is a payment.
+    pub fn moves_money(self, labels: &BTreeSet<String>) -> bool {
+        self == Self::Money || labels.contains("money")
+    }
+}
+
 /// The risk level declared by the publisher. Policies and facts can raise it but never lower it.
 #[derive(
     Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema,

@@ -160,6 +160,7 @@ pub fn record(known: &ExecutionState) -> ExecutionRecord {
         paused: None,
         held: held_steps(known),
         comments: (!known.comments.is_empty()).then(|| review::comments(known).collect()),
+        is_restored: (known.is_under_review && !known.is_finished()).then_some(true),
         caller_disconnected_at: known.caller_disconnected_at(),
         collected_at: known.collected_at(),
         due_at: due_at(known),

@@ -1,9 +1,12 @@
 //! The calls that keep an effect from being repeated without a person: payments, messages and irreversible calls that were
-//! rejected, had an unknown outcome, or may have run between a backup and its restore.
+//! rejected, had an unknown outcome, completed in a run that failed, or may have run between a backup and its restore.
 //!
 //! Each effect has an aggregate, which stays empty while its calls succeed. The executor adds a call before it stores the
 //! call's failure, and reads the aggregate before it starts another call with that effect. Later changes, such as a
 //! resolution, are read from the call's own execution. Every event lists all calls, so the last one restores the state.
+//!
+//! A call that failed without an effect guards nothing. But once its agent has made it again, an operator's retry would be
+//! the repetition. The calls that start after a failure are therefore listed too, as its successors.
 
 use std::collections::BTreeSet;
 
@@ -34,6 +37,9 @@ pub const GUARD_MS: u64 = 24 * 60 * 60 * 1000;
 /// The number of calls that are kept for one effect. Each is loaded before a repetition starts.
 const CALLS_MAX: usize = 64;
 
+/// The number of successors that are kept. It also limits how many are stored within `RENEW_AFTER_MS`, as in a burst.
+const SUCCESSORS_MAX: usize = 8;
+
 /// A call that is added again within this time, as after a redelivery, keeps its entry.
 const RENEW_AFTER_MS: u64 = 60_000;
 
@@ -41,6 +47,19 @@ const RENEW_AFTER_MS: u64 = 60_000;
 pub struct Repeats {
     pub head: Option<Head>,
     calls: Vec<GuardedCall>,
+    failed_at: Option<Timestamp>,
+    successors: Vec<GuardedCall>,
+}
+
+/// What an effect's aggregate must record about a step.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Role {
+    /// It guards the effect.
+    Guard,
+    /// Its run fails, and a retry would start it.
+    Retryable,
+    /// It is about to start.
+    Successor,
 }
 
 impl Repeats {
@@ -48,6 +67,8 @@ impl Repeats {
     pub fn evolve(mut self, recorded: &RecordedEvent) -> Self {
         if let Event::RepeatsUpdated(event) = &recorded.event {
             self.calls.clone_from(&event.calls);
+            self.failed_at = event.failed_at;
+            self.successors.clone_from(&event.successors);
         }
         self.head = Some(recorded.head());
         self
@@ -55,38 +76,74 @@ impl Repeats {
 
     /// Returns the calls that guard the effect, newest first.
     pub fn calls(&self, now: Timestamp) -> impl Iterator<Item = &GuardedCall> {
-        let calls = self.calls.iter();
-        calls.filter(move |it| now.since_ms(it.since) < GUARD_MS)
+        current(&self.calls, now)
     }
 
-    /// Returns the event that adds a call, unless it has just been added.
+    /// Returns the calls that started after a failure, newest first.
+    pub fn successors(&self, now: Timestamp) -> impl Iterator<Item = &GuardedCall> {
+        current(&self.successors, now)
+    }
+
+    /// Returns the event that records a step, unless that is unnecessary.
     pub fn add(
         &self,
-        execution_id: ExecutionId,
-        step_id: &StepId,
+        (execution_id, step_id): (ExecutionId, &StepId),
+        role: Role,
         now: Timestamp,
     ) -> Option<Event> {
-        let is_same = |it: &GuardedCall| it.execution_id == execution_id && it.step_id == *step_id;
-        if self
-            .calls(now)
-            .any(|it| is_same(it) && now.since_ms(it.since) < RENEW_AFTER_MS)
-        {
-            return None;
-        }
-        let mut calls = vec![GuardedCall {
+        let call = GuardedCall {
             execution_id,
             step_id: step_id.clone(),
             since: now,
-        }];
-        calls.extend(self.calls(now).filter(|it| !is_same(it)).cloned());
-        calls.truncate(CALLS_MAX);
-        let event = RepeatsUpdated {
-            calls,
+        };
+        let mut event = RepeatsUpdated {
+            calls: self.calls(now).cloned().collect(),
+            failed_at: self.failed_at.filter(|it| now.since_ms(*it) < GUARD_MS),
+            successors: self.successors(now).cloned().collect(),
             updated_at: now,
             rules: RULES_VERSION,
         };
-        Some(event.into())
+        let is_changed = match role {
+            Role::Guard => prepend(&mut event.calls, call, CALLS_MAX),
+            Role::Retryable => !event
+                .failed_at
+                .replace(now)
+                .is_some_and(|it| is_recent(it, now)),
+            Role::Successor => {
+                let oldest = event.successors.get(SUCCESSORS_MAX - 1);
+                event.failed_at.is_some()
+                    && !oldest.is_some_and(|it| is_recent(it.since, now))
+                    && prepend(&mut event.successors, call, SUCCESSORS_MAX)
+            }
+        };
+        is_changed.then(|| event.into())
     }
+}
+
+fn current(calls: &[GuardedCall], now: Timestamp) -> impl Iterator<Item = &GuardedCall> {
+    calls
+        .iter()
+        .filter(move |it| now.since_ms(it.since) < GUARD_MS)
+}
+
+fn is_recent(at: Timestamp, now: Timestamp) -> bool {
+    now.since_ms(at) < RENEW_AFTER_MS
+}
+
+/// Returns `false` if the call has just been added.
+fn prepend(calls: &mut Vec<GuardedCall>, call: GuardedCall, length_max: usize) -> bool {
+    let is_same =
+        |it: &GuardedCall| it.execution_id == call.execution_id && it.step_id == call.step_id;
+    if calls
+        .iter()
+        .any(|it| is_same(it) && is_recent(it.since, call.since))
+    {
+        return false;
+    }
+    calls.retain(|it| !is_same(it));
+    calls.insert(0, call);
+    calls.truncate(length_max);
+    true
 }
 
 /// Returns the aggregate of a step's effect, if its verdict has identified one. Each personal account has its own.
@@ -95,15 +152,20 @@ pub fn aggregate(
     id: &StepId,
     catalogue: &Catalogue,
 ) -> Option<AggregateId> {
-    let (judged, effect) = own_effect(known, id)
+    let (judged, effect) = effect_of(known, id)?;
+    let identity = facts_digest(&(effect, known.account_owner(&judged, catalogue)));
+    Some(AggregateId::repeats(known.workspace.clone(), &identity))
+}
+
+/// Returns a step's effect, and the step whose verdict has identified it.
+fn effect_of<'a>(known: &'a ExecutionState, id: &StepId) -> Option<(StepId, &'a Fingerprint)> {
+    own_effect(known, id)
         .map(|it| (id.clone(), it))
         .or_else(|| {
             let item = known.item_ref(id)?;
             let effect = item_effects(known, &item.batch).get(item.index as usize)?;
             Some((item.batch, effect))
-        })?;
-    let identity = facts_digest(&(effect, known.account_owner(&judged, catalogue)));
-    Some(AggregateId::repeats(known.workspace.clone(), &identity))
+        })
 }
 
 fn own_effect<'a>(known: &'a ExecutionState, id: &StepId) -> Option<&'a Fingerprint> {
@@ -123,6 +185,31 @@ pub fn leaves_unknown(known: &ExecutionState, failure: &StepFailed) -> bool {
     let step = known.step(&failure.step_id);
     failure.outcome == EffectOutcome::Unknown
         || step.is_some_and(|it| !it.unknown_outcomes.is_empty())
+}
+
+/// Returns the steps to record before a run fails. An agent that submits the plan again would repeat the completed ones. A
+/// schedule repeats them on purpose.
+pub fn steps_of_failure(
+    known: &ExecutionState,
+    code: FailureCode,
+) -> impl Iterator<Item = (&StepId, Role)> {
+    let steps = known.steps().into_iter().flatten();
+    steps.filter_map(move |(id, step)| {
+        effect_of(known, id)?;
+        if step.output().is_none() {
+            return code.may_retry().then_some((id, Role::Retryable));
+        }
+        (!step.compensated && known.intent.schedule.is_none()).then_some((id, Role::Guard))
+    })
+}
+
+/// Returns whether a step is part of a retry, and no approver has seen what has happened since its failure.
+pub fn is_unreviewed_retry(known: &ExecutionState, id: &StepId) -> bool {
+    let retry = known.run_id().filter(|it| it.number > 1);
+    retry.zip(known.step(id)).is_some_and(|(run, step)| {
+        let block = step.block.as_ref().filter(|_block| step.is_reviewed());
+        block.is_none_or(|it| it.opened.run_id != run)
+    })
 }
 
 /// Counts the rejections of an unfinished execution, without visiting its steps.
@@ -176,4 +263,20 @@ pub fn obstacle(call: &GuardedCall, execution: &Execution) -> Option<RepeatedCal
     };
     // A cancelled call that may have happened is reported as unknown.
     (outcome != RepeatedOutcome::Cancelled).then_some(RepeatedCall::new(call.execution_id, outcome))
+}
+
+/// Returns the successor as an obstacle to a retry, unless it certainly has no lasting effect.
+pub fn successor_obstacle(call: &GuardedCall, execution: &Execution) -> Option<RepeatedCall> {
+    let may_have_effect = execution.valid_state().is_none_or(|known| {
+        let step = known.step(&call.step_id);
+        step.is_some_and(|it| it.output().is_some() && !it.compensated)
+            || matches!(
+                identical::outcome(known, &call.step_id),
+                Some(RepeatedOutcome::Pending | RepeatedOutcome::Unknown)
+            )
+    });
+    may_have_effect.then_some(RepeatedCall::new(
+        call.execution_id,
+        RepeatedOutcome::AllowedSince,
+    ))
 }

@@ -64,7 +64,7 @@ impl Tool {
     }
 
     pub fn moves_money(&self) -> bool {
-        self.effect == Effect::Money || self.labels.contains("money")
+        self.effect.moves_money(&self.labels)
     }
 }
 

@@ -258,6 +258,7 @@ fn done(sources: Sources<'_>, step: &StepSummary) -> Described {
     };
     let mut reasons = Reasons::default();
     if step.is_repeated_write() {
+        text.push_str(", possibly twice");
         let warning = "It was repeated after an unknown outcome, so it may have taken effect twice";
         reasons = Reasons::quoting(sources, warning, None);
     } else if cancelled(sources).is_some() {

@@ -1783,6 +1783,8 @@ export interface ExecutionRecord {
     /** The holds that are blocking the execution's steps. */
     held?: HeldSteps[];
     intentId?: string;
+    /** True if the execution is unfinished, and may have progressed between a backup and its restore. */
+    isRestored?: boolean;
     lane?: LaneState;
     /**
      * The steps with an unknown outcome. A step is listed until an attempt succeeds or its outcome is reported.

@@ -73,13 +73,17 @@ impl Report {
             }
         }
         tokio::time::sleep(STOP_DELAY_MAX).await;
-        let warn = |cause: &String| {
-            let text = format!(
-                "cannot report which calls had already been sent ({cause}): see `controlplane log`"
-            );
-            screen.with_notes_to_stderr().note("warning", &text);
-        };
-        read().await.inspect_err(warn).ok()
+        read()
+            .await
+            .inspect_err(|it| Self::warn_of_absence(screen, it))
+            .ok()
+    }
+
+    pub fn warn_of_absence(screen: Screen, cause: &str) {
+        let text = format!(
+            "cannot report which calls had already been sent ({cause}): see `controlplane log`"
+        );
+        screen.with_notes_to_stderr().note("warning", &text);
     }
 
     async fn read(api: &Api, covered: &Covered<'_>) -> Result<Self, Failure> {

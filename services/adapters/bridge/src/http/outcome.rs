@@ -81,7 +81,10 @@ pub fn classify_response(
             };
             return Response::unavailable(Failure::of(StepError::ApiBusy, message), wait);
         }
-        _ if status.is_server_error() => Failure::of(StepError::ApiFailed, message),
+        // Some gateways respond with 408 when the service behind them is slow.
+        _ if status.is_server_error() || status == StatusCode::REQUEST_TIMEOUT => {
+            Failure::of(StepError::ApiFailed, message)
+        }
         _ if status.is_redirection() => {
             let target = secrets.mask(received.header(&LOCATION).unwrap_or_default());
             // The query string of a download link may itself be a credential.

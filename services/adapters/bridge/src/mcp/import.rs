@@ -213,8 +213,9 @@ impl Actions {
         protect(&tool.name, &mut definition);
         definition.summary = Some(summary::proposal::template(&tool.name, &definition));
         if definition.effect != Effect::Read {
-            // Only an idempotent tool may be called again after a lost response.
-            let is_idempotent = hints.and_then(|hints| hints.idempotent_hint) == Some(true);
+            // Only an idempotent tool may be called again after a lost response. For a payment, a hint is not enough.
+            let is_idempotent = hints.and_then(|hints| hints.idempotent_hint) == Some(true)
+                && !definition.effect.moves_money(&definition.labels);
             let mut retry = RetryPolicy::default();
             if !is_idempotent {
                 retry.max_attempts = 1;

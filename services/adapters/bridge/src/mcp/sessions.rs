@@ -25,7 +25,7 @@ use super::{
     connection::McpConnection,
     endpoint::{Endpoint, Kind},
     open_error::OpenError,
-    selection::{Selection, is_selecting},
+    selection::{Marker, Selection, is_selecting},
 };
 use crate::{accounts::Account, file::Sessions};
 
@@ -86,6 +86,8 @@ struct State {
     /// Identifies the connection once it has run anything but a read, and so may differ from a new one.
     identity: Option<Fingerprint>,
     selection: Selection,
+    /// Whether this process has tried to set the [`Marker`].
+    is_marked: bool,
 }
 
 /// A call's use of a session, which prevents its eviction.
@@ -340,6 +342,51 @@ impl Session {
         Ok(current.insert(connection).clone())
     }
 
+    /// Before a call, learns whether an earlier session had a selection, and stores that this one is about to have one.
+    pub async fn track_selection(
+        &self,
+        connection: &McpConnection,
+        marker: &Marker,
+        is_selecting: bool,
+    ) {
+        if !self.has_state(connection) {
+            return;
+        }
+        if is_selecting {
+            if !self.state().is_marked {
+                marker.set(true).await;
+                self.state().is_marked = true;
+            }
+        } else if self.state().selection == Selection::Unknown {
+            let found = if marker.is_set().await {
+                Selection::Lost
+            } else {
+                Selection::Absent
+            };
+            let mut state = self.state();
+            if state.selection == Selection::Unknown {
+                state.selection = found;
+            }
+        }
+    }
+
+    /// Deletes the marker once a call has reported the loss of the selection.
+    pub async fn settle_loss(&self, marker: &Marker) {
+        if self.state().selection != Selection::Absent {
+            return;
+        }
+        self.state().is_marked = false;
+        marker.set(false).await;
+        // Another call may have selected something in the meantime.
+        if self.state().selection == Selection::Made {
+            marker.set(true).await;
+        }
+    }
+
+    fn has_state(&self, connection: &McpConnection) -> bool {
+        !self.endpoint.is_stateless() && connection.has_session()
+    }
+
     /// Fails if the call relies on another session. Otherwise records that the call may change this one, and returns whether
     /// an earlier call may have.
     pub fn admit(
@@ -348,7 +395,7 @@ impl Session {
         connection: &McpConnection,
         is_read: bool,
     ) -> Result<bool, Failure> {
-        if self.endpoint.is_stateless() || !connection.has_session() {
+        if !self.has_state(connection) {
             return Ok(false);
         }
         let mut state = self.state();

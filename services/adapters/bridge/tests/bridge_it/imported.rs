@@ -251,3 +251,29 @@ fn a_tool_that_is_listed_in_another_order_needs_no_new_version() {
     assert_eq!(second["changes"], json!([]));
     assert_eq!(second["version"], first["version"]);
 }
+
+#[test]
+fn a_hint_does_not_make_a_payment_safe_to_repeat() {
+    let respond = async |Json(request): Json<Value>| {
+        if request["method"] != "tools/list" {
+            return mcp_fallback(&request, "bank");
+        }
+        let tool = |name, input: &str| {
+            let schema = json!({ "type": "object", "properties": { input: { "type": "number" } } });
+            json!({ "name": name, "inputSchema": schema, "annotations": { "idempotentHint": true } })
+        };
+        mcp_result(
+            &request,
+            &json!({ "tools": [tool("pay_invoice", "amount"), tool("set_volume", "level")] }),
+        )
+    };
+    let server = ThreadServer::start(Router::new().route("/", post(respond)));
+    let url = format!("http://{}/", server.address);
+    let directory = directory();
+    let out = directory.path().to_str().unwrap();
+    type_in(&["skill", "import", "mcp", "--private", "--out", out, &url]).exits(0);
+    let manifest = read_json(directory.path().join("bank.skill.json"));
+    let actions = &manifest["metadata"]["actions"];
+    assert_eq!(actions["pay_invoice"]["remembersKeys"], false, "{manifest}");
+    assert_eq!(actions["set_volume"]["remembersKeys"], true, "{manifest}");
+}

@@ -87,6 +87,24 @@ export function activitySteps(walk) {
       await operator.context().close();
     },
 
+    async 'cancel several calls'() {
+      if (!options.operator) return 'no operator';
+      const text = `Stop waiting ${run}`;
+      const steps = [{ id: 'wait', uses: 'core.wait/wait', with: { ms: 600_000 } }];
+      await Promise.all([1, 2].map((at) => submit(`${text}, ${at}`, steps)));
+      const operator = await openInNewContext(
+        `/executions?text=${encodeURIComponent(text)}`,
+        options.operator,
+      );
+      await operator.getByText('2 of 2').waitFor();
+      await operator.getByLabel('Select all loaded calls').check();
+      await operator.getByRole('button', { name: 'Cancel…' }).click();
+      await operator.getByLabel('Reason').fill('Not needed');
+      await operator.getByRole('button', { name: 'Cancel 2 requests' }).click();
+      await operator.getByText('Completed without errors.').waitFor();
+      await operator.context().close();
+    },
+
     async 'resolve a step'() {
       if (!options.operator) return 'no operator';
       const steps = [{ id: 'wait', uses: 'core.wait/wait', with: { ms: 600_000 } }];

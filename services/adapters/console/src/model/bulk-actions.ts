@@ -153,7 +153,8 @@ export async function runBulkAction(
   change({ isFinished: true, total: progress.done + progress.rejected.length });
 }
 
-async function findUnstopped(ids: string[]): Promise<ExecutionSummary[]> {
+/** Returns the cancelled executions whose calls had already been sent. */
+export async function findUnstopped(ids: string[]): Promise<ExecutionSummary[]> {
   const read = async (wanted: string[]) =>
     (await executionsById(wanted)).filter((row) => row.summary?.outcome !== 'cancelled');
   const open = await read(ids);

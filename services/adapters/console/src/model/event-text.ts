@@ -149,7 +149,7 @@ export function describeEvent(entry: HistoryEvent): string {
     case 'budget.slots.updated':
       return `Slots in use: ${Array.isArray(data.holders) ? data.holders.length : 0} for ${describeLimit(data.limit)}`;
     case 'budget.repeats.updated':
-      return 'Repeating this call now requires approval';
+      return 'A repetition will be checked against this call';
     case 'principal.added':
       return byActor('added a principal', 'Principal added');
     case 'principal.changed':

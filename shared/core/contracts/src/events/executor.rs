@@ -150,11 +150,17 @@ payload! {
         updated_at: Timestamp,
     }
 
-    /// A payment, a message or an irreversible call was rejected or has an unknown outcome. The event belongs to the
-    /// call's effect, and is stored before the call's failure.
+    /// A payment, a message or an irreversible call can be repeated by mistake, for example because its outcome is unknown.
+    /// The event belongs to the call's effect, and is stored before the call's failure.
     RepeatsUpdated {
         /// The recent calls with this effect that a repetition must be checked against, newest first.
         calls: Vec<GuardedCall>,
+        /// When an execution last failed whose retry would have this effect.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        failed_at: Option<Timestamp>,
+        /// The recent calls that started after such a failure, newest first. A retry must be checked against them.
+        #[serde(default, skip_serializing_if = "Vec::is_empty")]
+        successors: Vec<GuardedCall>,
         updated_at: Timestamp,
     }
 
@@ -361,7 +367,7 @@ payload! {
     }
 }
 
-/// A call that was rejected or had an unknown outcome.
+/// A call that a later one with the same effect is checked against.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct GuardedCall {

@@ -141,7 +141,8 @@ fn fields(event: EventName) -> Value {
         | EventName::TaskValuesAttempted
         | EventName::TaskResultRecorded => super::sample_tasks::fields(event),
         EventName::RepeatsUpdated => json!({
-            "calls": [{ "executionId": EXECUTION, "stepId": "refund", "since": AT }],
+            "calls": [{ "executionId": EXECUTION, "stepId": "refund", "since": AT }], "failedAt": AT,
+            "successors": [{ "executionId": EXECUTION, "stepId": "refund-again", "since": AT }],
             "updatedAt": AT,
         }),
         EventName::SlotsUpdated => json!({

@@ -302,8 +302,9 @@ fn start_if_permitted(
     }
     let permission = connecting::bind_account(permission, (known, run), (step, state), context);
     let permission = sessions::bind_session(permission, run, (step, state));
-    let is_unreviewed = matches!(permission, Permission::Granted) && !state.is_reviewed();
-    let repeats = is_unreviewed
+    let is_unreviewed =
+        !state.is_reviewed() || crate::repeats::is_unreviewed_retry(known, &step.id);
+    let repeats = (is_unreviewed && matches!(permission, Permission::Granted))
         .then(|| (context.earlier_call)(&step.id))
         .flatten();
     let permission = repeats.map_or(permission, |_| {

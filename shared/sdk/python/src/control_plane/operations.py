@@ -1979,6 +1979,8 @@ class ExecutionRecord(TypedDict):
     # The holds that are blocking the execution's steps.
     held: NotRequired[list[HeldSteps]]
     intentId: NotRequired[str]
+    # True if the execution is unfinished, and may have progressed between a backup and its restore.
+    isRestored: NotRequired[bool]
     lane: NotRequired[LaneState]
     # The steps with an unknown outcome. A step is listed until an attempt succeeds or its outcome is reported.
     mayHaveBeenDone: NotRequired[list[str]]

@@ -67,8 +67,11 @@ struct Report {
     unknown_outcomes: Option<u64>,
     /// The executions that are running or on hold.
     unfinished: Option<u64>,
-    /// Those of them that wait for a user's account.
+    /// Those of them that wait for a user's account, for a hold, for their turn, and for the backup.
     awaiting_accounts: Option<u64>,
+    held: Option<u64>,
+    queued: Option<u64>,
+    awaiting_backup: Option<u64>,
 }
 
 #[derive(Default, Serialize)]
@@ -115,12 +118,6 @@ pub async fn run(global: &GlobalArgs) -> Result<(), Failure> {
         api,
         OperationName::ExecutionList,
         json!({ "statuses": ["running", "stopping"], "limit": 1 }),
-    )
-    .await?;
-    let unconnected: Option<execution::ListOutput> = query(
-        api,
-        OperationName::ExecutionList,
-        json!({ "waitingFor": "connection", "limit": 1 }),
     )
     .await?;
     let data = global.context_sibling("");
@@ -173,7 +170,10 @@ pub async fn run(global: &GlobalArgs) -> Result<(), Failure> {
         incidents: incidents.map(|it| it.open),
         unknown_outcomes: unknown.map(|it| it.total),
         unfinished: active.map(|it| it.total),
-        awaiting_accounts: unconnected.map(|it| it.total),
+        awaiting_accounts: count_waiting(api, "connection").await?,
+        held: count_waiting(api, "hold").await?,
+        queued: count_waiting(api, "capacity").await?,
+        awaiting_backup: count_waiting(api, "backup").await?,
     };
     session
         .screen
@@ -350,12 +350,19 @@ impl Report {
 
     fn render_waiting(&self, screen: Screen) -> Vec<String> {
         let mut lines = Vec::new();
-        if let Some(number @ 1..) = self.awaiting_accounts {
-            let text = format!(
-                "{} for a user to connect an account: see `controlplane log`",
-                count(number, "call")
-            );
-            lines.push(screen.labeled("waiting", &text));
+        for (number, cause) in [
+            (self.awaiting_accounts, "a user to connect an account"),
+            (self.held, "a hold to be lifted"),
+            (self.queued, "a busy tool or a concurrency limit"),
+            (self.awaiting_backup, "the backup"),
+        ] {
+            if let Some(number @ 1..) = number {
+                let text = format!(
+                    "{} for {cause}: see `controlplane log`",
+                    count(number, "call")
+                );
+                lines.push(screen.labeled("waiting", &text));
+            }
         }
         match &self.approvals {
             None => {}
@@ -379,6 +386,13 @@ impl Report {
         }
         lines
     }
+}
+
+async fn count_waiting(api: &Api, cause: &str) -> Result<Option<u64>, Failure> {
+    let input = json!({ "waitingFor": cause, "limit": 1 });
+    let listed: Option<execution::ListOutput> =
+        query(api, OperationName::ExecutionList, input).await?;
+    Ok(listed.map(|it| it.total))
 }
 
 fn render_finding(screen: Screen, topic: &str, finding: &Finding) -> String {

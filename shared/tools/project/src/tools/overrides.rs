@@ -38,6 +38,13 @@ pub fn apply(
             .labels
             .extend(proposed.into_iter().flatten().cloned());
     }
+    // The import took this from a hint, which is not enough to send a payment again.
+    if action.mcp.is_some()
+        && action.remembers_keys == Some(true)
+        && action.effect.moves_money(&action.labels)
+    {
+        action.remembers_keys = Some(false);
+    }
     update_targets(name, &mut action, imported);
     if let Some(corrections) = &fields.targets {
         if action.sensitive_inputs.is_some() {

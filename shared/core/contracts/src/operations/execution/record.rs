@@ -71,6 +71,8 @@ message! {
         held: Vec<HeldSteps>,
         /// The last 50 comments, oldest first.
         comments: Vec<Comment>,
+        /// True if the execution is unfinished, and may have progressed between a backup and its restore.
+        is_restored: bool,
         /// The time the requester disconnected, if it has not reconnected and the execution is unfinished.
         caller_disconnected_at: Timestamp,
         /// The time the requester collected the result.

@@ -152,6 +152,10 @@ pub(super) fn proposed(
         StepState::Pending | StepState::RetryWait { .. } if step.open_block().is_none() => {
             step.clear_delay();
             step.repeats = event.repeats.or(step.repeats);
+            if event.repeats.is_some() && step.is_reviewed() {
+                // The approvers did not know that another call would take this one's place.
+                step.retained_approval = step.block.take().map(|it| it.opened.approval.clone());
+            }
             // The work of an accepted call can still succeed after it was resolved as not done.
             let may_have_happened = !step.unknown_outcomes.is_empty()
                 || step.reservations.has_accepted(&step.not_done_attempts);

@@ -500,6 +500,8 @@ pub fn sample(name: EventName, world: &World) -> Event {
         | EventName::TaskResultRecorded => committed_sample(name),
         EventName::RepeatsUpdated => executor::RepeatsUpdated {
             calls: Vec::new(),
+            failed_at: None,
+            successors: Vec::new(),
             updated_at: time,
             rules,
         }

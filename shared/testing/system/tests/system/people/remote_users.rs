@@ -2,10 +2,12 @@
 
 mod administrators;
 
+use axum::{Router, http::StatusCode};
 use serde_json::{Value, json};
 
 use crate::{
     cli::{HELLO, edit_json},
+    mock::ThreadServer,
     people::users::{as_user, token_of},
     support::agent::eventually,
     world::{Answer, World, type_in},
@@ -189,4 +191,28 @@ async fn edits_to_the_file_are_recorded_but_do_not_undo_a_revocation() {
     let ids = |listed: Value| listed["items"].to_string().contains("maria");
     assert!(!ids(world.ask(&["user", "list"])) && ids(world.ask(&["user", "list", "--revoked"])));
     world.replays_without_differences();
+}
+
+#[tokio::test]
+async fn a_revocation_needs_no_projector() {
+    let world = World::up().await;
+    let token = add(&world, "leaver", &["--role", "viewer"]);
+    let unavailable = Router::new().fallback(async || StatusCode::SERVICE_UNAVAILABLE);
+    let unavailable = ThreadServer::start(unavailable);
+    let mut context = world.context();
+    context["queriesUrl"] = json!(format!("http://{}", unavailable.address));
+    let context = world.write("partial.json", &context);
+
+    type_in(&[
+        "--context",
+        &context,
+        "--as",
+        "admin",
+        "user",
+        "revoke",
+        "leaver",
+    ])
+    .exits(0)
+    .stderr_has("cannot report which calls had already been sent");
+    as_user(&world, "leaver", &token, &["execution", "list"]).stderr_has("UNAUTHENTICATED");
 }

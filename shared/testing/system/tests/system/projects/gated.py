@@ -15,7 +15,7 @@ for line in sys.stdin:
         reply = {"result": {"protocolVersion": "2025-06-18", "capabilities": {"tools": {}}, "serverInfo": info}}
     elif method == "tools/list":
         schema = {"type": "object", "properties": {"note": {"type": "string"}, "units": {"type": "number"}}}
-        reply = {"result": {"tools": [{"name": "order", "inputSchema": schema}]}}
+        reply = {"result": {"tools": [{"name": name, "inputSchema": schema} for name in ("order", "use_shelf")]}}
     elif method == "tools/call":
         note = request["params"]["arguments"]["note"]
         with open(sys.argv[1], "a") as file:

@@ -5,7 +5,7 @@ use std::{fs, process::Command};
 use serde_json::{Value, json};
 use testkit::{time::poll, user_client::UserClient};
 
-use super::Shop;
+use super::{Shop, call};
 use crate::{
     cli::assert_contains,
     world::{World, kill9, processes_of},
@@ -194,4 +194,23 @@ async fn a_queued_repetition_needs_approval_if_the_call_before_it_has_an_unknown
         assert_eq!(server.notes(), "slow ");
         server.world.replays_without_differences();
     }
+}
+
+#[tokio::test]
+async fn the_loss_of_a_selection_is_reported_once_after_a_restart() {
+    let shop = Shop::new("");
+    let path = |name| shop.files.path().join(name);
+    fs::write(path("gated.py"), include_str!("gated.py")).unwrap();
+    let tool = json!({ "command": ["python3", path("gated.py"), path("notes")] });
+    let file = json!({ "tools": { "shop": tool }, "rules": [{ "allow": ["shop/order", "shop/use_shelf"] }] });
+    fs::write(shop.file(), file.to_string()).unwrap();
+    let mut world = shop.up().await;
+    assert_eq!(call(&world, "use_shelf", "top").await["outcome"], "done");
+
+    for (note, outcome) in [("lost", "failed"), ("informed", "done")] {
+        world.stop().await;
+        world.again_with(&["--project", &shop.file()]).await;
+        assert_eq!(call(&world, "order", note).await["outcome"], outcome);
+    }
+    assert_eq!(fs::read_to_string(path("notes")).unwrap(), "top informed ");
 }

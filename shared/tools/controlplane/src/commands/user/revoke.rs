@@ -136,6 +136,9 @@ async fn report_calls(api: Option<&Api>, id: &PrincipalId, global: &GlobalArgs) 
     if global.context().is_ok() {
         tokio::time::sleep(STOP_DELAY_MAX).await;
     }
+    if api.is_some() {
+        Report::warn_of_absence(global.screen(), "the revocation cannot be read");
+    }
     None
 }
 

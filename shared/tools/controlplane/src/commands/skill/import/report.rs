@@ -147,7 +147,7 @@ impl Report<'_> {
 /// Returns the assumptions about an action that a reviewer should confirm.
 fn review_warnings(name: &ActionName, action: &ActionDefinition) -> Vec<String> {
     let mut warnings = Vec::new();
-    if action.effect == Effect::Money || action.labels.contains("money") {
+    if action.effect.moves_money(&action.labels) {
         warnings.extend(payment_warnings(action.amount.as_ref()));
     }
     let is_open = action.labels.contains(OPEN_WORLD);
