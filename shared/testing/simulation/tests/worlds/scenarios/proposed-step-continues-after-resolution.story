@@ -32,4 +32,5 @@
     3.125  the faults stop
    41.125  e12 v15: `list-1` fails, attempt 1, with TIMEOUT: outcome unknown, will not be retried
    41.325  e12 v16: `measure` fails, attempt 1, with TIMEOUT: outcome unknown, will not be retried
+   41.325  budget eaa45974398e25799a5e9cf52f5e564936b66ec2184055032dce23f7344000fe v2: 1 calls guard an effect
    41.325  e12 v17: the execution fails: STEP_FAILED

@@ -46,9 +46,9 @@
    11.011  the faults stop
    11.411  e13 v8: grace approves `erase`
    11.411  grace calls execution.approve on e13: 200
+   11.411  e1 v4: root starts the execution manually
    11.411  e13 v9: `erase` starts, attempt 1
    11.411  the worker receives `erase`, attempt 1
-   11.411  e1 v4: root starts the execution manually
    11.411  e1 v5: run 1 starts
    11.411  root calls execution.start on e1: 200
    11.411  e1 v6: `look` starts, attempt 1

@@ -10,5 +10,6 @@
     1.200  e1 v4: root starts the execution manually
     1.200  e1 v5: run 1 starts
     1.200  root calls execution.start on e1: 200
+    1.200  budget f0d29c1b9e92ec057aba7924412284cf5ccff269859e21139720d818382c53de v1: 0 calls guard an effect
     1.200  e1 v6: the execution fails: SKILL_UNAVAILABLE
     1.220  the faults stop
