@@ -25,6 +25,8 @@ class Load(enum.Enum):
     LIGHT = enum.auto()
     # Starts servers and has deadlines, so only a few run at a time.
     SERVERS = enum.auto()
+    # Has deadlines and saturates the processors, so no other step with servers runs beside it.
+    ALONE = enum.auto()
     # Computes without a deadline. It has the lowest priority, and gets the time that the other steps leave idle.
     IDLE = enum.auto()
 
@@ -103,8 +105,9 @@ class Scheduler:
         earlier = {*step.needs, *selected.intersection(step.after)}
         if not earlier <= self.results.keys():
             return False
-        servers = sum(running.step.load is Load.SERVERS for running in self.running.values())
-        return step.load is not Load.SERVERS or servers < self.servers_max
+        places = {Load.SERVERS: 1, Load.ALONE: self.servers_max}
+        used = sum(places.get(running.step.load, 0) for running in self.running.values())
+        return used + places.get(step.load, 0) <= self.servers_max
 
     def start(self, step: Step) -> None:
         command = [sys.executable, "-S", str(REAPER), "bash", "-euo", "pipefail", "-c", step.command]

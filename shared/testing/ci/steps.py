@@ -147,11 +147,11 @@ def simulation() -> list[Check]:
 def end_to_end() -> list[Check]:
     """Returns the checks of the built binary, longest first. Each lists the parts that it exists to check."""
 
-    def check(name: str, command: str, *patterns: str, needs: tuple[str, ...] = ()) -> Check:
+    def check(name: str, command: str, *patterns: str, needs: tuple[str, ...] = (), load: Load = Load.SERVERS) -> Check:
         script = next((word for word in command.split() if word.endswith(".py")), None)
         own = [f"{script.removesuffix('.py')}*"] if script else []
         # Building the tests links the binary again if Git's state has changed, which would break a running `up`.
-        step = Step(name, command, needs=("build", "broker", *needs), after=("build-tests",))
+        step = Step(name, command, load, needs=("build", "broker", *needs), after=("build-tests",))
         return Check(step, "end-to-end", paths(*own, *patterns), Tier.GATE if name in GATE_STORIES else Tier.FULL)
 
     chaos = ("shared/testing/chaos/*", "shared/runtime/journal/src/*", "shared/runtime/host/src/*")
@@ -175,8 +175,9 @@ def end_to_end() -> list[Check]:
               "*/check/asyncapi.mjs", "*/check/schemathesis.toml", "*/check/requirements.txt", "*/check/package*.json"),
         check("promises", f"{CHECK}/promises.py up", *promised),
         check("promises-services", f"{CHECK}/promises.py services", *promised, "deploy/ingress/*"),
-        check("bursts", f"{CHECK}/promises.py up --burst", *agents, "services/executor/src/*"),
-        check("bursts-services", f"{CHECK}/promises.py services --burst", *agents, "services/executor/src/*"),
+        check("bursts", f"{CHECK}/promises.py up --burst", *agents, "services/executor/src/*", load=Load.ALONE),
+        check("bursts-services", f"{CHECK}/promises.py services --burst", *agents, "services/executor/src/*",
+              load=Load.ALONE),
         check("recovery", "python3 shared/testing/chaos/recovery.py", *chaos, local, "shared/runtime/storage/*",
               "shared/tools/ops/src/*", "services/projector/src/backup.rs", needs=("seaweedfs",)),
         check("frameworks", f"{CHECK}/frameworks.py", *agents, sdk, "deploy/demo/local-tools/*"),

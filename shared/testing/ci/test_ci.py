@@ -61,6 +61,14 @@ class Scheduling(InDirectory):
         scheduler.run([Step(name, "true") for name in "abcd"], lambda _: others.append(len(scheduler.running)))
         self.assertEqual(others, [1, 1, 1, 0])
 
+    def test_a_saturating_step_runs_beside_no_other_servers(self) -> None:
+        scheduler = Scheduler(self.directory, self.directory, os.environ, 2)
+        others: dict[str, int] = {}
+        planned = [Step("first", "true"), Step("burst", "true", Load.ALONE), Step("second", "true")]
+        scheduler.run(planned, lambda result: others.update({result.step.name: len(scheduler.running)}))
+        self.assertEqual(list(others.items())[-1], ("burst", 0))
+        self.assertEqual(sorted(others.values()), [0, 0, 1])
+
 
 class Summary(InDirectory):
     def summary(self, *planned: Step) -> list[str]:

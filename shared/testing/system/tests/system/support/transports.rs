@@ -359,9 +359,17 @@ impl Plane {
             1 => (&answer.err, false),
             code => panic!("{words:?} exited with {code}: {}{}", answer.out, answer.err),
         };
-        let parsed: Value = serde_json::from_str(text)
+        let mut parsed: Value = serde_json::from_str(text)
             .unwrap_or_else(|error| panic!("{words:?} printed invalid JSON ({error}): {text}"));
         let (status, body) = if is_answer {
+            if matches!(
+                operation,
+                OperationName::ExecutionCancel | OperationName::HoldPlace
+            ) {
+                // The CLI adds what it has read afterward.
+                let report = parsed.as_object_mut().unwrap().remove("executions");
+                assert!(report.is_some_and(|it| it["stopped"].is_array()), "{text}");
+            }
             check_answer(operation, &parsed);
             (200, parsed)
         } else {
