@@ -23,6 +23,7 @@ mod contracts {
     mod registry;
     mod routing;
     mod sample_documents;
+    mod sample_executions;
     mod sample_payloads;
     mod sample_tasks;
     mod samples;

@@ -9,6 +9,7 @@ mod control;
 mod descriptions;
 pub mod fake_verifier;
 pub mod histories;
+mod other_samples;
 mod queries;
 pub mod registry;
 pub mod samples;
