@@ -360,7 +360,7 @@ impl Server {
                 marker,
                 is_selecting(&call.action, is_read),
             ))
-            .await;
+            .await?;
         }
         crate::check_start_window()?;
         let admitted = session.admit(call, connection, is_read);

@@ -159,15 +159,11 @@ impl Store {
         }
     }
 
-    /// Returns the section for the state of a requester's session.
+    /// Returns the section for the marks of a requester's session. It is outside the users' folders, whose values are encrypted.
     pub(crate) fn session_section(&self, skill: &str, requester: Option<Digest>) -> Section {
         Section {
             store: self.clone(),
-            path: format!(
-                "{}/{}",
-                facts_digest(&("session", requester)),
-                facts_digest(&skill)
-            ),
+            path: format!("sessions/{}", facts_digest(&(skill, requester))),
         }
     }
 
@@ -249,6 +245,10 @@ impl Section {
             .await
     }
 
+    pub async fn is_marked(&self, name: &str) -> Result<bool, StoreError> {
+        self.store.place().await?.is_marked(&self.key(name)).await
+    }
+
     pub async fn lock(&self) -> Result<Locked, StoreError> {
         let lock = self.store.place().await?.lock(&self.path).await?;
         Ok(Locked {
@@ -266,6 +266,11 @@ impl Locked {
     pub async fn write(&self, name: &str, value: &impl Serialize) -> Result<(), StoreError> {
         let place = self.section.store.place().await?;
         place.put(&self.section.key(name), &json!(value)).await
+    }
+
+    pub async fn mark(&self, name: &str) -> Result<(), StoreError> {
+        let place = self.section.store.place().await?;
+        place.mark(&self.section.key(name)).await
     }
 
     pub async fn delete(&self, name: &str) -> Result<(), StoreError> {

@@ -68,6 +68,10 @@ struct Envelope {
 type Replacement = Option<Bytes>;
 
 impl StoreError {
+    pub const fn is_transient(&self) -> bool {
+        matches!(self, Self::Broker(EntryError::Transient(_)))
+    }
+
     /// Returns whether the broker was set up by a release without shared state.
     pub fn is_unsupported(&self) -> bool {
         matches!(
@@ -123,6 +127,15 @@ impl Store {
     /// Replaces a value durably. In a directory, the caller must hold the lock of the key without its extension.
     pub async fn put(&self, key: &str, value: &Value) -> Result<(), StoreError> {
         self.replace(key, self.seal(key, value)?).await
+    }
+
+    /// Stores that a key exists. That is no secret, so it is not encrypted, and replicas with any key can read it.
+    pub async fn mark(&self, key: &str) -> Result<(), StoreError> {
+        self.replace(key, Bytes::from_static(b"true")).await
+    }
+
+    pub async fn is_marked(&self, key: &str) -> Result<bool, StoreError> {
+        Ok(!self.read(key).await?.is_empty())
     }
 
     /// Like [`Self::put`], without a value.

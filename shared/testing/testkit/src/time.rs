@@ -52,10 +52,15 @@ pub async fn within<T>(seconds: u64, what: &str, waiting: impl Future<Output = T
 
 /// Checks a condition every 50 ms until it holds, and fails after 30 s.
 pub async fn poll(what: &str, condition: impl AsyncFn() -> bool) {
+    poll_within(30, what, condition).await;
+}
+
+/// Like [`poll`], for a condition that waits for one of the product's own timers.
+pub async fn poll_within(seconds: u64, what: &str, condition: impl AsyncFn() -> bool) {
     let polling = async {
         while !condition().await {
             tokio::time::sleep(Duration::from_millis(50)).await;
         }
     };
-    within(30, what, polling).await;
+    within(seconds, what, polling).await;
 }

@@ -2,8 +2,9 @@
 //!
 //! No MCP annotation marks them, so their names are used. A match can only stop a call.
 
-use contracts::canonical::Digest;
+use contracts::{canonical::Digest, step_error::StepError};
 use skills::words::{has_any, words};
+use worker::Failure;
 
 use crate::store::{Section, Store, StoreError};
 
@@ -21,8 +22,6 @@ pub enum Selection {
 }
 
 /// The stored fact that a requester has selected something. It outlasts the session and the process.
-///
-/// A failing store does not stop calls, so a loss can then go unnoticed.
 pub struct Marker(Section);
 
 impl Marker {
@@ -33,26 +32,35 @@ impl Marker {
         Self(store.session_section(skill, requester))
     }
 
-    pub async fn is_set(&self) -> bool {
-        let stored = self.0.read::<bool>(Self::NAME).await;
-        stored.inspect_err(warn).is_ok_and(|it| it.is_some())
+    pub async fn is_set(&self) -> Result<bool, Failure> {
+        self.0.is_marked(Self::NAME).await.or_else(unavailable)
     }
 
-    pub async fn set(&self, is_set: bool) {
+    pub async fn set(&self, is_set: bool) -> Result<(), Failure> {
         let changing = async {
             let locked = self.0.lock().await?;
             if is_set {
-                locked.write(Self::NAME, &true).await
+                locked.mark(Self::NAME).await
             } else {
                 locked.delete(Self::NAME).await
             }
         };
-        changing.await.unwrap_or_else(|it| warn(&it));
+        changing.await.or_else(unavailable)
     }
 }
 
-fn warn(error: &StoreError) {
+/// A call waits for the end of an outage. A bridge that has no store at all still serves calls.
+#[expect(
+    clippy::needless_pass_by_value,
+    reason = "it handles the error of a result"
+)]
+fn unavailable<T: Default>(error: StoreError) -> Result<T, Failure> {
+    if error.is_transient() {
+        let message = format!("cannot track what the MCP server's session has selected: {error}");
+        return Err(Failure::of(StepError::ToolUnreachable, message));
+    }
     tracing::warn!(%error, "cannot track a session's selection, so its loss may go unnoticed");
+    Ok(T::default())
 }
 
 pub fn is_selecting(action: &str, is_read: bool) -> bool {

@@ -348,17 +348,17 @@ impl Session {
         connection: &McpConnection,
         marker: &Marker,
         is_selecting: bool,
-    ) {
+    ) -> Result<(), Failure> {
         if !self.has_state(connection) {
-            return;
+            return Ok(());
         }
         if is_selecting {
             if !self.state().is_marked {
-                marker.set(true).await;
+                marker.set(true).await?;
                 self.state().is_marked = true;
             }
         } else if self.state().selection == Selection::Unknown {
-            let found = if marker.is_set().await {
+            let found = if marker.is_set().await? {
                 Selection::Lost
             } else {
                 Selection::Absent
@@ -368,18 +368,21 @@ impl Session {
                 state.selection = found;
             }
         }
+        Ok(())
     }
 
-    /// Deletes the marker once a call has reported the loss of the selection.
+    /// Deletes the marker once a call has reported the loss of the selection. If that fails, the loss is reported again after a
+    /// restart.
     pub async fn settle_loss(&self, marker: &Marker) {
         if self.state().selection != Selection::Absent {
             return;
         }
         self.state().is_marked = false;
-        marker.set(false).await;
+        let _ = marker.set(false).await;
         // Another call may have selected something in the meantime.
         if self.state().selection == Selection::Made {
-            marker.set(true).await;
+            let is_marked = marker.set(true).await.is_ok();
+            self.state().is_marked = is_marked;
         }
     }
 

@@ -2,6 +2,7 @@
 
 use std::{fs, process::Command};
 
+use contracts::shared_state::CREDENTIALS_KEY_VARIABLE;
 use serde_json::{Value, json};
 use testkit::{time::poll, user_client::UserClient};
 
@@ -197,7 +198,7 @@ async fn a_queued_repetition_needs_approval_if_the_call_before_it_has_an_unknown
 }
 
 #[tokio::test]
-async fn the_loss_of_a_selection_is_reported_once_after_a_restart() {
+async fn the_loss_of_a_selection_is_reported_once_by_a_runner_with_another_key() {
     let shop = Shop::new("");
     let path = |name| shop.files.path().join(name);
     fs::write(path("gated.py"), include_str!("gated.py")).unwrap();
@@ -207,9 +208,16 @@ async fn the_loss_of_a_selection_is_reported_once_after_a_restart() {
     let mut world = shop.up().await;
     assert_eq!(call(&world, "use_shelf", "top").await["outcome"], "done");
 
+    let key = path("other.key");
+    fs::write(&key, "1".repeat(64)).unwrap();
     for (note, outcome) in [("lost", "failed"), ("informed", "done")] {
         world.stop().await;
-        world.again_with(&["--project", &shop.file()]).await;
+        world
+            .again_with_env(
+                &["--project", &shop.file()],
+                &[(CREDENTIALS_KEY_VARIABLE, key.to_str().unwrap())],
+            )
+            .await;
         assert_eq!(call(&world, "order", note).await["outcome"], outcome);
     }
     assert_eq!(fs::read_to_string(path("notes")).unwrap(), "top informed ");

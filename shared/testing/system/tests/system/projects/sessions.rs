@@ -3,7 +3,7 @@
 use std::fs;
 
 use serde_json::{Value, json};
-use testkit::time::poll;
+use testkit::time::{poll, poll_within};
 
 use super::{Shop, call};
 use crate::{cli::assert_contains, world::World};
@@ -124,5 +124,33 @@ async fn the_first_call_after_a_selection_was_lost_is_not_sent() {
     assert_eq!(counts(&shop), "1 2 ");
 
     assert_eq!(call(&world, "migrate", "42").await["outcome"], "done");
+    world.replays_without_differences();
+}
+
+#[tokio::test]
+async fn a_selection_is_reported_as_lost_after_its_session_has_made_room() {
+    let shop = counter(false, "allow");
+    let file = fs::read_to_string(shop.file()).unwrap();
+    fs::write(
+        shop.file(),
+        file.replace(r#""stateless":false"#, r#""sessionsMax":1"#),
+    )
+    .unwrap();
+    let world = shop.up().await;
+    assert_eq!(call(&world, "select", "staging").await["outcome"], "done");
+
+    let draft = json!({ "steps": [{ "id": "call", "uses": "shop/migrate" }] }).to_string();
+    for (caller, outcome) in [("submitter", "done"), ("desktop-agent", "failed")] {
+        let id = world.submit(&["Migrate", "--as", caller, "--draft", &draft]);
+        // Each call waits until the other caller's session has been idle for a minute.
+        poll_within(90, outcome, async || {
+            world
+                .type_in(&["--json", "log", &id])
+                .out
+                .contains(&format!(r#""outcome":"{outcome}""#))
+        })
+        .await;
+    }
+    assert_eq!(counts(&shop), "1 1 ");
     world.replays_without_differences();
 }
