@@ -326,8 +326,7 @@ impl Driver<'_> {
                     cause: corruption.to_string(),
                 });
             }
-            self.guard_rejections().await?;
-            self.guard_restored().await?;
+            self.guard_state().await?;
             if self.store_question().await? || self.store_outcome().await? {
                 self.capacity.full.clear();
                 continue;

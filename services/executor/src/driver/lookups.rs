@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use contracts::{
     event::Event,
-    events::executor::{FailureCode, StepBlocked},
+    events::executor::StepBlocked,
     ids::{Fingerprint, StepId},
     subject::AggregateId,
     task::RepeatedCall,
@@ -13,7 +13,6 @@ use contracts::{
 use domain::{
     catalogue::Catalogue,
     execution::{Execution, ExecutionState},
-    repeats::steps_of_failure,
 };
 use host::{process::Host, processing_error::ProcessingError};
 
@@ -32,8 +31,6 @@ pub(super) struct Lookups {
     sessions: BTreeMap<StepId, Option<Fingerprint>>,
     /// For other waits.
     selections: BTreeMap<StepId, Option<Fingerprint>>,
-    /// The version at which the effects of a failing run were recorded. Unlike the other results, it outlasts a wait.
-    recorded_failure: Option<u64>,
     pub backup: Backup,
     pub server: ServerQueue,
 }
@@ -45,8 +42,6 @@ enum Lookup<'e> {
     Selection(&'e StepId),
     Backup,
     Turn(&'e StepId),
-    /// Nothing is read, but the failure must not be stored before the run's effects are.
-    Failure(FailureCode),
 }
 
 impl Lookups {
@@ -55,7 +50,7 @@ impl Lookups {
             earlier_calls: BTreeMap::new(),
             sessions: BTreeMap::new(),
             selections: BTreeMap::new(),
-            recorded_failure: None,
+
             backup: Backup::default(),
             server: ServerQueue::new(usage),
         }
@@ -88,7 +83,7 @@ impl Lookups {
 
     #[expect(
         clippy::wildcard_enum_match_arm,
-        reason = "other events neither start a call, nor make it wait, nor fail its run"
+        reason = "other events neither start a call nor make it wait"
     )]
     fn missing<'e>(
         &self,
@@ -112,11 +107,6 @@ impl Lookups {
                 return Some(&it.step_id)
                     .filter(lacks_selection)
                     .map(Lookup::Selection);
-            }
-            Event::ExecutionFailed(failed) => {
-                let is_missing = self.recorded_failure != Some(known.head.version)
-                    && steps_of_failure(known, failed.error_code).next().is_some();
-                return is_missing.then_some(Lookup::Failure(failed.error_code));
             }
             Event::StepStarted(it) if !it.takeover => &it.step_id,
             Event::StepOffered(it) => &it.step_id,
@@ -169,11 +159,6 @@ impl Driver<'_> {
                 }
                 Some(Lookup::Backup) => self.lookups.backup.wait(self.host, known, catalogue).await,
                 Some(Lookup::Turn(step)) => self.lookups.server.ask(self.host, step).await,
-                Some(Lookup::Failure(code)) => {
-                    let steps = steps_of_failure(known, code).collect();
-                    repeats::record_all(self.host, known, steps, catalogue).await?;
-                    self.lookups.recorded_failure = Some(known.head.version);
-                }
                 None => continue,
             }
             was_missing = true;

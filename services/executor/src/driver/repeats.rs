@@ -37,63 +37,67 @@ const GUARDS_MAX: usize = 16;
 /// The calls whose effects a driver has guarded.
 #[derive(Default)]
 pub(super) struct Guarded {
-    count: usize,
+    rejections: usize,
     steps: BTreeSet<StepId>,
     has_restored_steps: bool,
 }
 
 impl Driver<'_> {
-    /// INVARIANT: this precedes the append of `event`, so that nobody learns of an unknown outcome that is not guarded.
-    pub(super) async fn guard_failure(&self, event: &Event) -> Result<(), ProcessingError> {
-        if let Event::StepFailed(failure) = event
-            && let Some(known) = self.execution.state.valid_state()
-            && repeats::leaves_unknown(known, failure)
-        {
-            let catalogue = self.facts().await?.catalogue;
-            record(
-                self.host,
-                known,
-                (&failure.step_id, Role::Guard),
-                &catalogue,
-            )
-            .await?;
+    /// INVARIANT: this precedes the append of `event`.
+    pub(super) async fn guard_before(&self, event: &Event) -> Result<(), ProcessingError> {
+        match self.execution.state.valid_state() {
+            Some(known) => self.guard(known, repeats::steps_before(known, event)).await,
+            None => Ok(()),
         }
-        Ok(())
     }
 
-    /// Guards the steps that may have run after a backup. Their unknown outcomes are stored only once the restore's hold is
-    /// lifted, when a repetition could already start.
-    pub(super) async fn guard_restored(&mut self) -> Result<(), ProcessingError> {
-        let known = self.execution.state.valid_state();
-        let Some(known) = known.filter(|it| it.is_under_review && !self.guarded.has_restored_steps)
-        else {
-            return Ok(());
-        };
-        let catalogue = self.facts().await?.catalogue;
-        for step in steps::possibly_run_steps(known, &catalogue) {
-            record(self.host, known, (step, Role::Guard), &catalogue).await?;
-        }
-        self.guarded.has_restored_steps = known.run().is_some();
-        Ok(())
-    }
-
-    /// INVARIANT: this precedes each decision, so that a run does not end before its rejected steps are guarded.
-    pub(super) async fn guard_rejections(&mut self) -> Result<(), ProcessingError> {
+    /// Guards the steps that other services have made repeatable: those that were rejected, and those that may have run after a
+    /// backup. The unknown outcomes of the latter are stored only once the restore's hold is lifted, when a repetition could
+    /// already start.
+    ///
+    /// INVARIANT: this precedes each decision, so that a run does not end before these steps are guarded.
+    pub(super) async fn guard_state(&mut self) -> Result<(), ProcessingError> {
         let Some(known) = self.execution.state.valid_state() else {
             return Ok(());
         };
-        let count = repeats::rejections(known);
-        if count > self.guarded.count {
-            let catalogue = self.facts().await?.catalogue;
-            let rejected = repeats::rejected_steps(known);
-            let added = rejected
-                .difference(&self.guarded.steps)
-                .map(|it| (it, Role::Guard));
-            record_all(self.host, known, added.collect(), &catalogue).await?;
-            self.guarded.steps = rejected;
+        let rejections = repeats::rejections(known);
+        let mut steps = BTreeSet::new();
+        if rejections > self.guarded.rejections {
+            steps = repeats::rejected_steps(known);
         }
-        self.guarded.count = count;
+        let is_restored = known.is_under_review && !self.guarded.has_restored_steps;
+        if is_restored {
+            let catalogue = self.facts().await?.catalogue;
+            steps.extend(
+                steps::possibly_run_steps(known, &catalogue)
+                    .into_iter()
+                    .cloned(),
+            );
+        }
+        let added = steps.difference(&self.guarded.steps);
+        self.guard(known, added.map(|it| (it.clone(), Role::Guard)).collect())
+            .await?;
+        self.guarded.steps.extend(steps);
+        self.guarded.rejections = rejections;
+        self.guarded.has_restored_steps |= is_restored && known.run().is_some();
         Ok(())
+    }
+
+    async fn guard(
+        &self,
+        known: &ExecutionState,
+        steps: Vec<(StepId, Role)>,
+    ) -> Result<(), ProcessingError> {
+        if steps.is_empty() {
+            return Ok(());
+        }
+        let host = self.host;
+        let catalogue = self.facts().await?.catalogue;
+        stream::iter(steps)
+            .map(|it| record(host, known, it, &catalogue))
+            .buffer_unordered(GUARDS_MAX)
+            .try_collect()
+            .await
     }
 }
 
@@ -127,7 +131,8 @@ pub(super) async fn find_earlier_call(
                 tracked.state.successors(now).collect(),
                 repeats::successor_obstacle,
             )
-            .await?;
+            .await?
+            .or_else(|| tracked.state.untracked_successor(now));
         }
         if found.is_some()
             || try_add(host, (effect, tracked), (known.id, step), Role::Successor).await?
@@ -165,34 +170,18 @@ async fn find(
     Ok(None)
 }
 
-pub(super) async fn record_all(
-    host: &Host,
-    known: &ExecutionState,
-    steps: Vec<(&StepId, Role)>,
-    catalogue: &Catalogue,
-) -> Result<(), ProcessingError> {
-    let records: Vec<_> = steps
-        .into_iter()
-        .map(|it| record(host, known, it, catalogue))
-        .collect();
-    stream::iter(records)
-        .buffer_unordered(GUARDS_MAX)
-        .try_collect()
-        .await
-}
-
 async fn record(
     host: &Host,
     known: &ExecutionState,
-    (step, role): (&StepId, Role),
+    (step, role): (StepId, Role),
     catalogue: &Catalogue,
 ) -> Result<(), ProcessingError> {
-    let Some(effect) = repeats::aggregate(known, step, catalogue) else {
+    let Some(effect) = repeats::aggregate(known, &step, catalogue) else {
         return Ok(());
     };
     for _ in 0..ATTEMPTS_MAX {
         let tracked = load(host, &effect).await?;
-        if try_add(host, (&effect, tracked), (known.id, step), role).await? {
+        if try_add(host, (&effect, tracked), (known.id, &step), role).await? {
             return Ok(());
         }
     }

@@ -6,7 +6,7 @@ use contracts::{
     record::{Cause, RecordedEvent},
     time::Timestamp,
 };
-use domain::execution::Execution;
+use domain::{execution::Execution, repeats};
 use host::{
     catalogue::ConfirmedCatalogue,
     failpoint,
@@ -54,7 +54,7 @@ impl Driver<'_> {
         parent: Parent,
         now: Timestamp,
     ) -> Result<Option<EventId>, ProcessingError> {
-        self.guard_failure(&event).await?;
+        self.guard_before(&event).await?;
         let writer = Writer {
             host: self.host,
             aggregate: &self.aggregate,
@@ -82,6 +82,7 @@ impl Driver<'_> {
         facts: &ConfirmedCatalogue,
         now: Timestamp,
     ) -> Result<Vec<RecordedEvent>, ProcessingError> {
+        self.guard_before(&event.0).await?;
         let writer = Writer {
             host: self.host,
             aggregate: &self.aggregate,
@@ -114,19 +115,20 @@ impl Driver<'_> {
             let Some(first) = due.into_iter().next() else {
                 break;
             };
-            // An event that needs a slot or a lookup is stored separately, afterwards.
+            // An event that needs a slot, a lookup or a guard is stored separately, afterwards.
             if sealed.len() >= BATCH_EVENTS_MAX
                 || super::capacity::needed_slot(&state, &first, &facts.catalogue).is_some()
                 || self.lookups.needs(&state, &first, &facts.catalogue)
+                || state
+                    .valid_state()
+                    .is_some_and(|it| !repeats::steps_before(it, &first).is_empty())
             {
                 break;
             }
             next = first;
             parent = causing_wake.parent;
         }
-        for event in &sealed {
-            self.guard_failure(&event.recorded.event).await?;
-        }
+
         let is_small = sealed.iter().all(|it| it.bytes() <= DUPLICATED_BYTES_MAX);
         self.speculative_state = is_small.then_some(state);
         let until = facts.started + FACTS_AGE_MAX;

@@ -8,7 +8,7 @@
 //! A call that failed without an effect guards nothing. But once its agent has made it again, an operator's retry would be
 //! the repetition. The calls that start after a failure are therefore listed too, as its successors.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use contracts::{
     batch::item_id,
@@ -37,7 +37,8 @@ pub const GUARD_MS: u64 = 24 * 60 * 60 * 1000;
 /// The number of calls that are kept for one effect. Each is loaded before a repetition starts.
 const CALLS_MAX: usize = 64;
 
-/// The number of successors that are kept. It also limits how many are stored within `RENEW_AFTER_MS`, as in a burst.
+/// The number of successors that are kept. It also limits how many are stored within `RENEW_AFTER_MS`, as in a burst. A full
+/// list may lack the one that took effect, so it stops every retry.
 const SUCCESSORS_MAX: usize = 8;
 
 /// A call that is added again within this time, as after a redelivery, keeps its entry.
@@ -82,6 +83,16 @@ impl Repeats {
     /// Returns the calls that started after a failure, newest first.
     pub fn successors(&self, now: Timestamp) -> impl Iterator<Item = &GuardedCall> {
         current(&self.successors, now)
+    }
+
+    /// Returns the obstacle to a retry if successors may be missing from the list.
+    pub fn untracked_successor(&self, now: Timestamp) -> Option<RepeatedCall> {
+        self.successors(now).nth(SUCCESSORS_MAX - 1)?;
+        let latest = self.successors(now).next()?;
+        Some(RepeatedCall::new(
+            latest.execution_id,
+            RepeatedOutcome::Untracked,
+        ))
     }
 
     /// Returns the event that records a step, unless that is unnecessary.
@@ -180,27 +191,54 @@ fn item_effects<'a>(known: &'a ExecutionState, batch: &StepId) -> &'a [Fingerpri
     evaluation.map_or(&[], |it| &it.event.item_effects)
 }
 
-/// Returns whether a failure that is about to be stored leaves its step with an unknown outcome.
-pub fn leaves_unknown(known: &ExecutionState, failure: &StepFailed) -> bool {
+/// Returns the IDs of all items, including the retired ones and those that have no step yet.
+fn items(known: &ExecutionState) -> impl Iterator<Item = StepId> {
+    known.batches.iter().flat_map(|id| {
+        let listed = known.step(id).and_then(|it| it.batch.as_ref()?.size);
+        let count = item_effects(known, id)
+            .len()
+            .max(listed.unwrap_or(0) as usize);
+        (0..count).filter_map(|index| item_id(id, index))
+    })
+}
+
+fn steps_and_items(known: &ExecutionState) -> BTreeSet<StepId> {
+    let steps = known.steps().into_iter().flat_map(BTreeMap::keys);
+    steps.cloned().chain(items(known)).collect()
+}
+
+/// Returns the steps that must be recorded before `event` is stored, so that nobody learns of an outcome that is not guarded.
+#[expect(
+    clippy::wildcard_enum_match_arm,
+    reason = "only a failure makes a caller try again"
+)]
+pub fn steps_before(known: &ExecutionState, event: &Event) -> Vec<(StepId, Role)> {
+    let mut steps = match event {
+        Event::StepFailed(failure) if leaves_unknown(known, failure) => {
+            vec![(failure.step_id.clone(), Role::Guard)]
+        }
+        Event::ExecutionFailed(failure) => steps_and_items(known)
+            .into_iter()
+            .filter_map(|id| role_in_failure(known, &id, failure.error_code).map(|it| (id, it)))
+            .collect(),
+        _ => Vec::new(),
+    };
+    steps.retain(|(id, _)| effect_of(known, id).is_some());
+    steps
+}
+
+fn leaves_unknown(known: &ExecutionState, failure: &StepFailed) -> bool {
     let step = known.step(&failure.step_id);
     failure.outcome == EffectOutcome::Unknown
         || step.is_some_and(|it| !it.unknown_outcomes.is_empty())
 }
 
-/// Returns the steps to record before a run fails. An agent that submits the plan again would repeat the completed ones. A
-/// schedule repeats them on purpose.
-pub fn steps_of_failure(
-    known: &ExecutionState,
-    code: FailureCode,
-) -> impl Iterator<Item = (&StepId, Role)> {
-    let steps = known.steps().into_iter().flatten();
-    steps.filter_map(move |(id, step)| {
-        effect_of(known, id)?;
-        if step.output().is_none() {
-            return code.may_retry().then_some((id, Role::Retryable));
-        }
-        (!step.compensated && known.intent.schedule.is_none()).then_some((id, Role::Guard))
-    })
+/// An agent that submits a failed plan again would repeat its completed steps. A schedule repeats them on purpose.
+fn role_in_failure(known: &ExecutionState, id: &StepId, code: FailureCode) -> Option<Role> {
+    match known.step(id).filter(|it| it.output().is_some()) {
+        Some(step) => (!step.compensated && known.intent.schedule.is_none()).then_some(Role::Guard),
+        None => code.may_retry().then_some(Role::Retryable),
+    }
 }
 
 /// Returns whether a step is part of a retry, and no approver has seen what has happened since its failure.
@@ -239,12 +277,7 @@ pub fn rejected_steps(known: &ExecutionState) -> BTreeSet<StepId> {
     let dropped = batches.flat_map(|it| it.dropped.values());
     let mut rejected: BTreeSet<_> = dropped.map(|it| it.step_id.clone()).collect();
     if is_rejected(known) {
-        rejected.extend(known.steps().into_iter().flatten().map(|it| it.0.clone()));
-        for batch in &known.batches {
-            rejected.extend(
-                (0..item_effects(known, batch).len()).filter_map(|index| item_id(batch, index)),
-            );
-        }
+        rejected.extend(steps_and_items(known));
     }
     rejected.retain(|id| {
         matches!(
@@ -267,16 +300,15 @@ pub fn obstacle(call: &GuardedCall, execution: &Execution) -> Option<RepeatedCal
 
 /// Returns the successor as an obstacle to a retry, unless it certainly has no lasting effect.
 pub fn successor_obstacle(call: &GuardedCall, execution: &Execution) -> Option<RepeatedCall> {
-    let may_have_effect = execution.valid_state().is_none_or(|known| {
-        let step = known.step(&call.step_id);
-        step.is_some_and(|it| it.output().is_some() && !it.compensated)
-            || matches!(
-                identical::outcome(known, &call.step_id),
-                Some(RepeatedOutcome::Pending | RepeatedOutcome::Unknown)
-            )
-    });
-    may_have_effect.then_some(RepeatedCall::new(
-        call.execution_id,
-        RepeatedOutcome::AllowedSince,
-    ))
+    let outcome = match execution.valid_state() {
+        None => RepeatedOutcome::Unknown,
+        Some(known) => match known.step(&call.step_id) {
+            Some(step) if step.output().is_some() && !step.compensated => {
+                RepeatedOutcome::TookEffect
+            }
+            Some(_) | None => identical::outcome(known, &call.step_id)
+                .filter(|it| matches!(it, RepeatedOutcome::Pending | RepeatedOutcome::Unknown))?,
+        },
+    };
+    Some(RepeatedCall::new(call.execution_id, outcome))
 }

@@ -234,7 +234,7 @@ const fn unmasked_fields(event: EventName) -> &'static [&'static str] {
         EventName::BatchStarted => &["runId", "items", "inputsDigest", "catalogue"],
         EventName::BatchFinished => &["runId", "completed", "failed"],
         EventName::SlotsUpdated => &["limit", "holders"],
-        EventName::RepeatsUpdated => &["calls"],
+        EventName::RepeatsUpdated => &["calls", "successors"],
         EventName::NoticeTestRequested => &["destination"],
         EventName::WorkspaceCreated => &["adminId"],
         EventName::RetentionChanged => &["changedAt"],

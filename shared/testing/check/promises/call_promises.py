@@ -44,32 +44,62 @@ def nothing_after_a_stop(table: Table) -> None:
 
 def no_repeat_without_a_person(table: Table) -> None:
     table.exemptions = {name: it.lacks_tools for name, it in table.routes.items() if it.lacks_tools}
-    first = table.check(
-        Case("ann", "data/lost", "autonomous", tool="send"), Case("bob", "data/reports", "assist", tool="send")
-    )
-    lost = [it for it in first if it.case.person == "ann"]
-    for call in (it for it in first if it.case.person == "bob"):
+    lost = Case("ann", "data/lost", "autonomous", tool="send")
+    rejected = Case("bob", "data/reports", "assist", tool="send")
+    first = table.prepare(lost, rejected)
+    # The first attempt of these calls has no effect.
+    flaky = table.prepare(Case("ann", "data/flaky", "autonomous", tool="send"))
+    table.send(first + flaky)
+    for call in first:
+        table.compare(call, "whether it ran", table.has_run(call), call.case == lost)
+    for call in (it for it in first if it.case == rejected):
         table.vote(call, "execution.reject", reason="not this one")
         until(partial(table.step, call, ENDED), f"{call} to end")
+    for call in flaky:
+        step = table.record(call)["steps"][-1]["id"]
+        resolution = {"executionId": call.execution, "stepId": step, "resolution": "not_done"}
+        table.site.api("execution.resolve", resolution | {"reason": "not in the outbox", "resume": False})
 
     # The requester's own repetition gets either the earlier outcome or a new execution.
-    again = [repeat(it, "ann") for it in lost]
+    again = [repeat(it, "ann") for it in first if it.case == lost]
     for call in again:
         table.routes[call.route].send(call.request)
-    others = [repeat(it, "tom") for it in first]
-    table.send(others)
+    guarded = [repeat(it, "tom") for it in first + completed_in_failed_batch(table)]
+    resolved = [repeat(it, "tom") for it in flaky]
+    table.send(guarded + resolved)
     for call in again:
         table.routes[call.route].finish(call.request)
         call.execution = table.find(call)[-1]
         until(partial(table.step, call, SETTLED), f"{call} to settle")
-    for call in others:
-        runs = int(call.case.verdict == "autonomous")
-        table.compare(call, "the number of runs without a person", table.runs(call), runs)
-        table.compare(call, "the status of the repetition", call.step.get("status"), "blocked")
-        if call.step.get("status") == "blocked":
-            table.vote(call)
-            run_approved(table, call)
-            table.compare(call, "the number of runs after an approval", table.runs(call), runs + 1)
+    for call in guarded:
+        runs_only_with_a_person(table, call, int(call.case != rejected))
+    # An operator cannot retry a call that runs in its caller.
+    for call in (it for it in flaky if not table.routes[it.route].runs_tool):
+        table.site.run("controlplane", "execution", "retry", call.execution, "--yes")
+        call.step = until(partial(table.step, call, ("blocked", "completed")), f"the retry of {call} to settle")
+        runs_only_with_a_person(table, call, 1)
+
+
+def completed_in_failed_batch(table: Table) -> list[Call]:
+    """Sends a message for each route that calls the server, in a batch that then fails."""
+    case = Case("ann", "data/sent", "autonomous", tool="send")
+    calls = [it for it in table.prepare(case) if not table.routes[it.route].runs_tool]
+    items = [{"path": it} for it in (*(it.request.path for it in calls), table.new_path("data/broken"))]
+    batch = Request("ann", "", "send").intent({"$item": "/path"}, forEach=items, maxItems=len(items), maxParallel=1)
+    submitted = table.site.api("intent.submit", {"workspaceId": WORKSPACE} | batch, "ann")
+    failed = Call("batch", case, Request("ann", ""), execution=submitted["executionId"])
+    table.site.api("execution.get", {"executionId": failed.execution, "atLeast": submitted["position"]})
+    until(partial(table.step, failed, ("failed",)), "the batch to fail")
+    return calls
+
+
+def runs_only_with_a_person(table: Table, call: Call, runs: int) -> None:
+    table.compare(call, "the number of runs without a person", table.runs(call), runs)
+    table.compare(call, "the status of the repetition", call.step.get("status"), "blocked")
+    if call.step.get("status") == "blocked":
+        table.vote(call)
+        run_approved(table, call)
+        table.compare(call, "the number of runs after an approval", table.runs(call), runs + 1)
 
 
 def runs_as_approved(table: Table) -> None:

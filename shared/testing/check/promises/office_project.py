@@ -47,7 +47,7 @@ def api_document() -> str:
 
 def create(folder: Path) -> None:
     """Writes everything but the project file."""
-    for name in ("drafts", "payroll", "pipes"):
+    for name in ("drafts", "flaky", "payroll", "pipes"):
         (folder / "data" / name).mkdir(parents=True)
     for name in ("office_server.py", "office_tools.py"):
         shutil.copy(Path(__file__).with_name(name), folder)

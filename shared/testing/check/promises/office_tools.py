@@ -8,6 +8,9 @@ def receive(paths: list[str]) -> str:
         root, _, rest = path.partition("/data/")
         if rest.startswith("broken/"):
             raise RuntimeError("no such table")
+        if rest.startswith("flaky/") and not Path(path).exists():
+            Path(path).touch()
+            raise RuntimeError("the mail server is restarting")
         with Path(root, "received").open("a") as record:
             record.write(f"{path}\n")
         if rest.startswith("lost/"):

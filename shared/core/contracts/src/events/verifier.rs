@@ -54,7 +54,7 @@ payload! {
         /// Identifies the effect of a payment, a message or an irreversible call.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         effect_id: Option<Fingerprint>,
-        /// The same for each item of a batch that requires approval, so that rejecting it guards their effects.
+        /// The same for each item of a batch that is not denied, so that a rejection or a failure covers those that never start.
         #[serde(default, skip_serializing_if = "Vec::is_empty")]
         item_effects: Vec<Fingerprint>,
         /// The budgets that the step now counts against, because this verdict allows it to start.

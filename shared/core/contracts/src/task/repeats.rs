@@ -48,7 +48,7 @@ pub enum RepeatedOutcome {
     Unknown,
     /// It took effect in an execution that failed or was stopped, so the agent may not know that.
     TookEffect,
-    /// It was allowed to start while the step was waiting, or after the step had failed.
+    /// It was allowed to start while the step was waiting.
     AllowedSince,
     /// It is the step itself, which an operator has repeated although it has, or may have, taken effect.
     Retried,
@@ -56,6 +56,8 @@ pub enum RepeatedOutcome {
     NotAllowed,
     /// It is a payment with an unknown outcome, which any other payment may be an attempt to repeat.
     Unresolved,
+    /// It is one of more attempts than are listed, and any of the others may have taken effect.
+    Untracked,
 }
 
 impl RepeatedOutcome {
@@ -115,7 +117,16 @@ impl RepeatedCall {
             RepeatedOutcome::TookEffect => "already took effect",
             RepeatedOutcome::NotAllowed => "was attempted many times without being allowed",
             RepeatedOutcome::Unknown | RepeatedOutcome::Unresolved => "had an unknown outcome",
+            RepeatedOutcome::Untracked => "was made too often to track whether it took effect",
         };
-        format!("{subject} {outcome}, in execution {}", self.execution_id)
+        let place = if self.outcome == RepeatedOutcome::Untracked {
+            "for example in"
+        } else {
+            "in"
+        };
+        format!(
+            "{subject} {outcome}, {place} execution {}",
+            self.execution_id
+        )
     }
 }

@@ -134,7 +134,8 @@ impl IdentityIndex {
                 | RepeatedOutcome::Paid
                 | RepeatedOutcome::AllowedSince
                 | RepeatedOutcome::Retried
-                | RepeatedOutcome::Unresolved => true,
+                | RepeatedOutcome::Unresolved
+                | RepeatedOutcome::Untracked => true,
             };
             applies.then_some(RepeatedCall::new(step.0, outcome))
         });

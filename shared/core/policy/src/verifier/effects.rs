@@ -46,7 +46,7 @@ pub(super) fn identify(verdict: &mut Event, known: &ExecutionState, catalogue: &
         if step.planned.batch.is_none() {
             event.effect_id =
                 Some(effects.of_call(&event.facts, &inputs, event.facts.amount.as_ref()));
-        } else if event.verdict.verdict == Verdict::Assist {
+        } else if event.verdict.verdict != Verdict::Blocked {
             event.item_effects = effects.of_items(&event.facts, &inputs);
         }
     }

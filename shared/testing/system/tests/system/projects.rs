@@ -7,6 +7,7 @@ mod recovery;
 pub mod remote;
 mod removals;
 mod repeats;
+mod retries;
 mod runner;
 mod schedules;
 mod sessions;

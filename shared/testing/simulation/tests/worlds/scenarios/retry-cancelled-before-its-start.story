@@ -38,7 +38,7 @@
    10.041  grace calls execution.approve on e3: 200
    10.043  e3 v9: `book` starts, attempt 1
    10.044  the worker receives `book`, attempt 1
-   11.805  e1 v14: `thank` fails, attempt 1, with TIMEOUT: outcome unknown, will be retried
+   11.802  e1 v14: `thank` fails, attempt 1, with TIMEOUT: outcome unknown, will be retried
    12.084  skill shop v3: root disables the skill
    12.084  root calls skill.disable: 200
    12.174  e1 v15: `thank` starts, attempt 2

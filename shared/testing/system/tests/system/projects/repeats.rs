@@ -1,12 +1,6 @@
 //! Repeated calls without a task. The promises suite checks the other routes.
 
-use std::{
-    fs,
-    sync::{
-        Arc,
-        atomic::{AtomicBool, AtomicUsize, Ordering},
-    },
-};
+use std::fs;
 
 use axum::{Router, http::StatusCode, routing::any};
 use serde_json::{Value, json};
@@ -20,7 +14,7 @@ use crate::{
     world::World,
 };
 
-fn execution(entry: &Value) -> &str {
+pub fn execution(entry: &Value) -> &str {
     entry["executionId"].as_str().unwrap()
 }
 
@@ -158,117 +152,5 @@ async fn a_restored_call_guards_its_effect_before_the_review_ends() {
     let restored = world.ask(&["execution", "get", &original]);
     assert_eq!(restored["execution"]["isRestored"], true);
     assert!(shop.calls().is_empty());
-    world.replays_without_differences();
-}
-
-/// A shop whose API refuses calls until it is opened.
-struct ClosedShop {
-    world: World,
-    is_open: Arc<AtomicBool>,
-    accepted: Arc<AtomicUsize>,
-    _servers: (Shop, ThreadServer),
-}
-
-impl ClosedShop {
-    async fn start(rules: &str) -> Self {
-        let is_open = Arc::new(AtomicBool::new(false));
-        let accepted = Arc::new(AtomicUsize::new(0));
-        let state = (Arc::clone(&is_open), Arc::clone(&accepted));
-        let api = ThreadServer::start(Router::new().fallback(any(move || async move {
-            if !state.0.load(Ordering::SeqCst) {
-                return StatusCode::CONFLICT;
-            }
-            state.1.fetch_add(1, Ordering::SeqCst);
-            StatusCode::OK
-        })));
-        let shop = Shop::new("");
-        let tools = shop
-            .tools()
-            .replace(&shop.url(), &format!("http://{}", api.address));
-        fs::write(shop.file(), tools + rules).unwrap();
-        Self {
-            world: shop.up().await,
-            is_open,
-            accepted,
-            _servers: (shop, api),
-        }
-    }
-
-    async fn settled(&self, id: &str, outcome: &str) -> Value {
-        let entry = || self.world.ask(&["log", id]);
-        poll(outcome, async || entry()["outcome"] == outcome).await;
-        entry()
-    }
-}
-
-#[tokio::test]
-async fn a_retry_needs_new_votes_if_the_agent_has_made_the_call_again() {
-    let shop = ClosedShop::start("rules: [{ ask: shop/order }]").await;
-    let world = &shop.world;
-    let approved = async |outcome| {
-        let id = execution(&call(world, "order", "a").await).to_owned();
-        world.ask(&["approve", &id, "--yes"]);
-        shop.settled(&id, outcome).await;
-        id
-    };
-    let failed = approved("failed").await;
-    shop.is_open.store(true, Ordering::SeqCst);
-    let repeated = approved("done").await;
-
-    world.ask(&["execution", "retry", &failed]);
-    assert_contains(
-        &shop.settled(&failed, "waiting").await.to_string(),
-        &repeated,
-    );
-    assert_eq!(shop.accepted.load(Ordering::SeqCst), 1);
-    world.ask(&["approve", &failed, "--yes"]);
-    shop.settled(&failed, "done").await;
-    assert_eq!(shop.accepted.load(Ordering::SeqCst), 2);
-    world.replays_without_differences();
-}
-
-#[tokio::test]
-async fn at_most_one_of_several_failed_attempts_is_retried_without_a_person() {
-    let shop = ClosedShop::start("rules: [{ allow: shop/order }]").await;
-    let world = &shop.world;
-    let mut failed = Vec::new();
-    for note in ["a", "a", "a", "b"] {
-        let entry = call(world, "order", note).await;
-        assert_eq!(entry["outcome"], "failed");
-        failed.push(execution(&entry).to_owned());
-    }
-    shop.is_open.store(true, Ordering::SeqCst);
-
-    world.ask(&["execution", "retry", &failed[0]]);
-    shop.settled(&failed[0], "done").await;
-    for id in &failed[1..3] {
-        world.ask(&["execution", "retry", id]);
-        shop.settled(id, "waiting").await;
-    }
-    world.ask(&["execution", "retry", &failed[3]]);
-    shop.settled(&failed[3], "done").await;
-    assert_eq!(shop.accepted.load(Ordering::SeqCst), 2);
-    world.replays_without_differences();
-}
-
-#[tokio::test]
-async fn a_failed_plan_guards_the_calls_that_it_has_completed() {
-    let shop = Shop::new("rules: [{ allow: shop/order }]");
-    let world = shop.up().await;
-    let missing = json!({ "$from": "/steps/call/output/body/missing" });
-    let draft = json!({ "steps": [
-        { "id": "call", "uses": "shop/order", "with": { "note": "a" } },
-        { "id": "next", "uses": "shop/order", "with": { "note": missing } },
-    ] });
-    let failed = world.submit(&["Order", "--draft", &draft.to_string()]);
-    world.watch(&failed).exits(1);
-
-    let repeated = call(&world, "order", "a").await;
-    assert_eq!(repeated["outcome"], "waiting");
-    assert_contains(
-        &repeated.to_string(),
-        &format!("already took effect, in execution {failed}"),
-    );
-    assert_eq!(shop.calls(), ["/order"]);
     world.replays_without_differences();
 }
