@@ -50,7 +50,6 @@ impl Lookups {
             earlier_calls: BTreeMap::new(),
             sessions: BTreeMap::new(),
             selections: BTreeMap::new(),
-
             backup: Backup::default(),
             server: ServerQueue::new(usage),
         }

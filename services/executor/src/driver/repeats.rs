@@ -12,7 +12,7 @@ use contracts::{
 };
 use domain::{
     catalogue::Catalogue,
-    execution::{Execution, ExecutionState, Step, steps},
+    execution::{Execution, ExecutionState, Step},
     repeats::{self, Repeats, Role},
 };
 use futures::{StreamExt as _, TryStreamExt as _, stream};
@@ -68,11 +68,7 @@ impl Driver<'_> {
         let is_restored = known.is_under_review && !self.guarded.has_restored_steps;
         if is_restored {
             let catalogue = self.facts().await?.catalogue;
-            steps.extend(
-                steps::possibly_run_steps(known, &catalogue)
-                    .into_iter()
-                    .cloned(),
-            );
+            steps.extend(repeats::restored_steps(known, &catalogue));
         }
         let added = steps.difference(&self.guarded.steps);
         self.guard(known, added.map(|it| (it.clone(), Role::Guard)).collect())

@@ -20,6 +20,7 @@ use contracts::{
     facts::facts_digest,
     ids::{ExecutionId, Fingerprint, StepId},
     record::{Head, RecordedEvent},
+    step_error::StepError,
     subject::AggregateId,
     task::{RepeatedCall, RepeatedOutcome},
     time::Timestamp,
@@ -27,7 +28,7 @@ use contracts::{
 
 use crate::{
     catalogue::Catalogue,
-    execution::{Execution, ExecutionState},
+    execution::{Execution, ExecutionState, Step, steps},
     task::identical,
 };
 
@@ -217,14 +218,28 @@ pub fn steps_before(known: &ExecutionState, event: &Event) -> Vec<(StepId, Role)
         Event::StepFailed(failure) if leaves_unknown(known, failure) => {
             vec![(failure.step_id.clone(), Role::Guard)]
         }
-        Event::ExecutionFailed(failure) => steps_and_items(known)
-            .into_iter()
-            .filter_map(|id| role_in_failure(known, &id, failure.error_code).map(|it| (id, it)))
-            .collect(),
+        Event::ExecutionFailed(failure) => {
+            let is_restored = has_restored_failure(known);
+            let roles = steps_and_items(known).into_iter().filter_map(|id| {
+                if is_restored && is_unchecked(known, &id) {
+                    return Some((id, Role::Guard));
+                }
+                role_in_failure(known, &id, failure.error_code).map(|it| (id, it))
+            });
+            roles.collect()
+        }
         _ => Vec::new(),
     };
     steps.retain(|(id, _)| effect_of(known, id).is_some());
     steps
+}
+
+/// Returns whether a step may have run before a restore. So may the later ones, whose effects may not have been known then.
+fn has_restored_failure(known: &ExecutionState) -> bool {
+    let steps = known.steps().into_iter().flat_map(BTreeMap::values);
+    steps
+        .filter_map(|it| it.failure.as_ref())
+        .any(|it| it.error_code == StepError::Restored.as_str())
 }
 
 fn leaves_unknown(known: &ExecutionState, failure: &StepFailed) -> bool {
@@ -239,6 +254,21 @@ fn role_in_failure(known: &ExecutionState, id: &StepId, code: FailureCode) -> Op
         Some(step) => (!step.compensated && known.intent.schedule.is_none()).then_some(Role::Guard),
         None => code.may_retry().then_some(Role::Retryable),
     }
+}
+
+/// Returns the steps that may have run between a backup and its restore, including the items that have no step yet.
+pub fn restored_steps(known: &ExecutionState, catalogue: &Catalogue) -> BTreeSet<StepId> {
+    let steps = steps::possibly_run_steps(known, catalogue).into_iter();
+    let mut restored: BTreeSet<_> = steps.cloned().collect();
+    if !known.is_finished()
+        && catalogue
+            .restores()
+            .uncertain_until(&known.workspace)
+            .is_some()
+    {
+        restored.extend(items(known).filter(|it| known.step(it).is_none()));
+    }
+    restored
 }
 
 /// Returns whether a step is part of a retry, and no approver has seen what has happened since its failure.
@@ -291,11 +321,19 @@ pub fn rejected_steps(known: &ExecutionState) -> BTreeSet<StepId> {
 /// Returns why a guarded call still requires a person for its repetition, if it does.
 pub fn obstacle(call: &GuardedCall, execution: &Execution) -> Option<RepeatedCall> {
     let outcome = match execution.valid_state() {
-        Some(known) => identical::outcome(known, &call.step_id)?,
+        // A cancelled call that may have happened is reported as unknown.
+        Some(known) => identical::outcome(known, &call.step_id)
+            .filter(|it| *it != RepeatedOutcome::Cancelled)
+            .or_else(|| is_unchecked(known, &call.step_id).then_some(RepeatedOutcome::Unknown))?,
         None => RepeatedOutcome::Unknown,
     };
-    // A cancelled call that may have happened is reported as unknown.
-    (outcome != RepeatedOutcome::Cancelled).then_some(RepeatedCall::new(call.execution_id, outcome))
+    Some(RepeatedCall::new(call.execution_id, outcome))
+}
+
+/// Returns whether a restored execution has not reached this step, so that nobody has checked whether it ran.
+fn is_unchecked(known: &ExecutionState, id: &StepId) -> bool {
+    let is_untouched = |it: &Step| it.is_before_start() && it.last_unknown_at.is_none();
+    known.is_under_review && known.step(id).is_none_or(is_untouched)
 }
 
 /// Returns the successor as an obstacle to a retry, unless it certainly has no lasting effect.

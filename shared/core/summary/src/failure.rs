@@ -6,6 +6,8 @@ use contracts::{
 
 use crate::{Sources, reason::Reasons};
 
+pub(crate) const RESTORED: &str = "A restore may have lost the record of this call";
+
 /// Whether the error's message adds to our words. The control plane's own messages only repeat them in more detail.
 enum Message {
     Quote,
@@ -74,12 +76,12 @@ fn describe(code: &str) -> (&'static str, Message) {
         E::CallLost | E::Abandoned | E::BrokerUnavailable | E::ToolBrokeOff | E::ApiBrokeOff => {
             ("The connection was lost before the tool responded", Omit)
         }
-        E::Restored => ("A restore may have lost the record of this call", Omit),
+        E::Restored => (RESTORED, Omit),
         E::CalledOff => ("The request stopped while the call was being sent", Omit),
         E::CallLate => ("The call reached the tool too late to start", Omit),
         E::ToolCancelled => ("The tool received a cancellation", Omit),
         E::SessionLost => (
-            "The tool has lost the session in which the call was made",
+            "The tool has lost the session or the selection for which the call was made",
             Omit,
         ),
         E::InvalidReply | E::OutputInvalid | E::OutputNotJson => {

@@ -17,7 +17,7 @@ use contracts::{
     time::Timestamp,
     wording::{count, sanitize_text},
 };
-use domain::execution::{Block, Step};
+use domain::execution::{Block, Step, steps};
 
 use crate::{
     Sources, confirmation,
@@ -361,6 +361,12 @@ fn stopped(sources: Sources<'_>, step: &StepSummary) -> Described {
     }
     if code.is_some() {
         return Described::new(Outcome::Failed, "Failed", failure::explain(sources, step));
+    }
+    if sources.state.is_under_review
+        && steps::is_possibly_run(sources.state, &step.id, sources.catalogue)
+    {
+        let reasons = Reasons::quoting(sources, failure::RESTORED, None);
+        return Described::new(Outcome::Unknown, "Outcome unknown", reasons);
     }
     let is_begun = step.batch.as_ref().is_some_and(|it| it.completed > 0);
     let text = if is_begun { "Stopped" } else { "Not run" };

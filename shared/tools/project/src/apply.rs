@@ -278,7 +278,9 @@ impl<H: Host> Applier<'_, H> {
     async fn cancel_stranded(&mut self) -> Result<(), Failure> {
         for (id, tool) in crate::changes::stranded(self.project, self.workspace) {
             let reason = if self.project.file.tools.contains_key(&tool) {
-                format!("its tool was changed in {FILE_NAME}: call it again")
+                format!(
+                    "its tool was changed in {FILE_NAME}: call it again, unless `log` shows that it has already been done"
+                )
             } else {
                 format!("its tool was removed from {FILE_NAME}")
             };

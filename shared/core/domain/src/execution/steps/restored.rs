@@ -54,6 +54,16 @@ pub fn possibly_run_steps<'a>(known: &'a ExecutionState, catalogue: &Catalogue) 
     steps.map(|(step, _)| &step.id).collect()
 }
 
+/// Returns whether a step has not started according to the log, but may have after the backup.
+pub fn is_possibly_run(known: &ExecutionState, id: &StepId, catalogue: &Catalogue) -> bool {
+    let found = || {
+        let run = known.run()?;
+        let step = (run.evaluated.compiled.plan.step(id)?, run.steps.get(id)?);
+        Some(step.1.is_before_start() && may_have_run(known, run, step, catalogue))
+    };
+    found() == Some(true)
+}
+
 /// Returns the failure of the first such step that a stop keeps from starting. Before the stop has begun, that is a step
 /// which is ready, so that an operator can resolve it and resume the run.
 pub(in crate::execution) fn doubt_stopped_step(

@@ -154,3 +154,37 @@ async fn a_restored_call_guards_its_effect_before_the_review_ends() {
     assert!(shop.calls().is_empty());
     world.replays_without_differences();
 }
+
+#[tokio::test]
+async fn a_restored_plan_guards_the_steps_and_items_that_it_does_not_reach() {
+    let shop = Shop::new("rules: [{ allow: [shop/order, shop/drop] }]");
+    let mut world = shop.up().await;
+    let items = json!({
+        "id": "items", "uses": "shop/order", "forEach": ["a", "b", "c"], "maxItems": 3, "maxParallel": 1,
+        "with": { "note": { "$item": "" } },
+    });
+    let last =
+        json!({ "id": "last", "uses": "shop/order", "needs": ["items"], "with": { "note": "d" } });
+    world.ask(&["hold", "place", "--skill", "shop"]);
+    let original = world.submit(&[
+        "Order",
+        "--draft",
+        &json!({ "steps": [items, last] }).to_string(),
+    ]);
+    world.wait_until(&original, "execution.held").await;
+    shop.replace_by_restore(&mut world).await;
+    world.ask(&["hold", "lift", "--skill", "shop"]);
+    world.watch(&original).exits(1);
+
+    for note in ["a", "c", "d"] {
+        assert_eq!(
+            call(&world, "order", note).await["outcome"],
+            "waiting",
+            "{note}"
+        );
+    }
+    assert!(shop.calls().is_empty());
+    let log = world.type_in(&["log", &original]).out;
+    assert!(!log.contains("Not run"), "{log}");
+    world.replays_without_differences();
+}

@@ -137,7 +137,7 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
             (Some(run), _) if !others.is_empty() => {
                 format!("recorded  the execution continues as run {run}, which also retries {}", others.join(", "))
             }
-            (Some(run), _) if sends_again => format!("recorded  the execution continues as run {run}, and sends `{step}` again: to prevent that, cancel it"),
+            (Some(run), _) if sends_again => format!("recorded  the execution continues as run {run}, and sends `{step}` again, unless it needs approval: to prevent that, cancel it"),
             (Some(run), _) => format!("recorded  the execution continues as run {run}, with status {status}"),
             (None, _) if is_compensation && output.resolution != Resolution::Done => format!(
                 "recorded  `{step}` has not run again: use `execution retry --from {step}` once the \
