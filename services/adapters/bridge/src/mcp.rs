@@ -1,6 +1,7 @@
 //! Serves the tools, prompts and resources of an MCP server as actions.
 //!
 //! * `sessions`: separates the state of requesters; [`connection`]: a session's connection, reopened when it is lost
+//! * `session_state`: what a call can rely on in its session; `selection`: the tools that select what later calls act on
 //! * `exchange`: the messages of one call; `tasks` and `subscriptions`: work that outlasts a request
 //! * [`open_error`]: why a connection failed; `request`: builds requests
 //! * `task_marks`: the tools that require a task; `subscribers`: the subscribed resources of a connection
@@ -28,6 +29,7 @@ mod queue;
 mod request;
 mod routing;
 mod selection;
+mod session_state;
 mod sessions;
 mod size;
 mod subscribers;
@@ -46,7 +48,8 @@ use std::{
 
 use contracts::{
     canonical::Digest,
-    ids::ActionName,
+    ids::{ActionName, Fingerprint},
+    requester::SessionRequest,
     server_queue::{TurnCommand, TurnRequest, WAIT_MAX},
     step_error::StepError,
 };
@@ -64,6 +67,7 @@ use self::{
     queue::{Need, Queue, Turn},
     routing::Listener,
     selection::{Marker, is_selecting},
+    session_state::{Use, unselected},
     sessions::{Session, SessionPool},
 };
 use crate::{
@@ -235,6 +239,27 @@ impl Server {
         }
     }
 
+    /// Returns the identity of a requester's session, unless a new one would be the same.
+    pub fn session(&self, requester: Digest) -> Option<Fingerprint> {
+        self.sessions.session_of(requester)?.state().identity()
+    }
+
+    /// Returns what a call that waits outside the queue relies on. A selecting call does not rely on earlier selections.
+    pub fn bind(&self, request: &SessionRequest) -> Option<Fingerprint> {
+        let session = self.sessions.session_of(request.requester.session);
+        if !request.only_with_selection {
+            self.sessions.keep(request);
+        } else if !session.as_ref()?.state().has_selection() {
+            return None;
+        }
+        let action = request.action.as_str();
+        if self.selections.is_none() || is_selecting(action, self.is_read(action)) {
+            return session?.state().identity();
+        }
+        let identity = session.and_then(|it| it.state().identity_with_selections());
+        Some(identity.unwrap_or_else(unselected))
+    }
+
     /// Frees the place or turn of a call that will not be sent.
     pub fn leave_queue(&self, key: &str) {
         self.queue.release_unused(key);
@@ -270,6 +295,13 @@ impl Server {
         progress: &Progress,
     ) -> Result<Response, Failure> {
         let endpoint = &session.endpoint;
+        let usage = if is_selecting(&call.action, self.is_read(&call.action)) {
+            Use::Select
+        } else if is_read {
+            Use::Read
+        } else {
+            Use::Write
+        };
         let mut may_resend = true;
         loop {
             let within = endpoint.start_timeout.min(deadline - Instant::now());
@@ -283,7 +315,10 @@ impl Server {
             if mcp_action.method.is_tool() && !is_signed(tool, mcp_action) {
                 return Err(tool_changed_failure(&mcp_action.tool, tool.is_some()));
             }
-            let has_state = self.admit((session, &connection), call, is_read).await?;
+            let is_stateful = session.has_state(&connection);
+            let has_state = self
+                .admit(is_stateful.then_some(session), call, usage)
+                .await?;
             let (messages, received) = mpsc::channel(exchange::MESSAGES_MAX);
             let exchange = Exchange {
                 turn,
@@ -317,6 +352,9 @@ impl Server {
             let has_output_schema = tool.is_some_and(|it| it.has_output_schema);
             let mut response =
                 outcome::classify_result(result, mcp_action, has_output_schema, endpoint);
+            if is_stateful && usage == Use::Select {
+                session.state().select(call, &response.reply);
+            }
             if has_state
                 && !is_read
                 && let Reply::Error(failure) = &mut response.reply
@@ -340,30 +378,30 @@ impl Server {
         }
     }
 
-    /// Makes the last checks before a call is sent. See [`Session::admit`] for the result.
+    /// Makes the last checks before a call is sent. Returns whether an earlier call may have changed its session, which is
+    /// absent if it keeps no state.
     async fn admit(
         &self,
-        (session, connection): (&Session, &McpConnection),
+        session: Option<&Session>,
         call: &Call,
-        is_read: bool,
+        usage: Use,
     ) -> Result<bool, Failure> {
-        let requester = worker::requester()
-            .filter(|_requester| self.sessions.is_separate)
-            .map(|it| it.session);
+        let Some(session) = session else {
+            return crate::check_start_window().map(|()| false);
+        };
+        let requester = worker::requester();
+        let owner = requester
+            .as_ref()
+            .filter(|_requester| self.sessions.is_separate);
         let marker = self
             .selections
             .as_ref()
-            .map(|it| Marker::new(it, &call.skill, requester));
+            .map(|store| Marker::new(store, &call.skill, owner.map(|it| it.session)));
         if let Some(marker) = &marker {
-            Box::pin(session.track_selection(
-                connection,
-                marker,
-                is_selecting(&call.action, is_read),
-            ))
-            .await?;
+            Box::pin(session.track_selection(marker, usage)).await?;
         }
         crate::check_start_window()?;
-        let admitted = session.admit(call, connection, is_read);
+        let admitted = session.state().admit(call, requester.as_ref(), usage);
         if let Some(marker) = marker.filter(|_marker| admitted.is_err()) {
             Box::pin(session.settle_loss(&marker)).await;
         }

@@ -429,7 +429,7 @@ async fn queue_call(skills: &ServedSkills, body: &[u8]) -> TurnReply {
     match skill.and_then(ServedSkill::server) {
         Some(server) => TurnReply {
             is_granted: server.queue_call(&request).await,
-            session: server.sessions.identity(request.session),
+            session: server.session(request.session),
         },
         None => TurnReply::GRANTED,
     }
@@ -442,11 +442,7 @@ fn keep_session(skills: &ServedSkills, body: &[u8]) -> SessionReply {
             let skill = skills
                 .iter()
                 .find(|it| it.key == request.skill && it.version == request.version)?;
-            let sessions = &skill.server()?.sessions;
-            if request.only_with_selection {
-                return sessions.identity_with_selection(request.requester.session);
-            }
-            sessions.keep(&request)
+            skill.server()?.bind(&request)
         });
     SessionReply { session }
 }

@@ -214,7 +214,7 @@ impl Driver<'_> {
             may_repeat: !run.repeat_needs_confirmation(step, state.rules),
             is_limited: self.is_limited(&step.id, catalogue),
             inputs,
-            requester: state.requester_of(&started),
+            requester: super::sessions::requester(state, &started, catalogue),
             token: token(&self.token_secret, &started.step_id, started.attempt),
             traceparent: state.traceparent.clone(),
             tracestate: state.tracestate.clone(),

@@ -5,7 +5,7 @@ use std::time::Duration;
 use compiler::skills::EntryPoint;
 use contracts::{
     canonical::Digest,
-    events::executor::StepBlocked,
+    events::executor::{StepBlocked, StepStarted},
     ids::{Fingerprint, StepId},
     requester::{Requester, SESSION_TOKEN, SessionReply, SessionRequest},
 };
@@ -22,6 +22,25 @@ const TIMEOUT: Duration = Duration::from_secs(2);
 
 /// How long a session outlasts the approval request, because a call that is approved at the last moment can still be queued.
 const MARGIN_MS: u64 = 60 * 60 * 1000;
+
+/// How long after a restore a requester may still rely on an earlier selection. An idle session is closed after the same time.
+const RESTORE_MS: u64 = 24 * 60 * 60 * 1000;
+
+/// Returns the requester of a started call, with what a bridge needs to recognize a lost selection.
+pub(super) fn requester(
+    known: &ExecutionState,
+    started: &StepStarted,
+    catalogue: &Catalogue,
+) -> Requester {
+    let mut requester = known.requester_of(started);
+    if may_have_session(known, &started.step_id, catalogue) {
+        let restored_at = catalogue.restores().epoch();
+        requester.age_ms = Some(started.started_at.since_ms(known.intent.received_at));
+        requester.is_after_restore =
+            restored_at.is_some_and(|it| started.started_at.since_ms(it) < RESTORE_MS);
+    }
+    requester
+}
 
 pub(super) fn may_have_session(
     known: &ExecutionState,
@@ -119,10 +138,11 @@ fn request(
 }
 
 fn body(known: &ExecutionState, step: &StepId, requester: Requester) -> Option<SessionRequest> {
-    let pin = &known.effective(step)?.planned.uses;
+    let step = known.effective(step)?.planned;
     Some(SessionRequest {
-        skill: pin.key.clone(),
-        version: pin.version.clone(),
+        skill: step.uses.key.clone(),
+        version: step.uses.version.clone(),
+        action: step.action.clone(),
         requester,
         execution_id: known.id,
         keep_ms: 0,

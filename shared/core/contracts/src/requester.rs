@@ -4,7 +4,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     canonical::Digest,
-    ids::{ConnectionId, ExecutionId, Fingerprint, PrincipalId, SkillKey, SkillVersion},
+    ids::{
+        ActionName, ConnectionId, ExecutionId, Fingerprint, PrincipalId, SkillKey, SkillVersion,
+    },
 };
 
 /// The header of a call that contains its [`Requester`], as JSON.
@@ -27,6 +29,12 @@ pub struct Requester {
     /// The [`SessionReply::session`] that the call was approved or queued for. It must not run in another one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub approved_session: Option<Fingerprint>,
+    /// How long ago the call was requested. Only the calls of MCP servers have it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub age_ms: Option<u64>,
+    /// Whether a recent restore may have lost the fact that the requester has selected something in an MCP server's session.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_after_restore: bool,
 }
 
 /// The last token of the subject of a [`SessionRequest`].
@@ -38,6 +46,7 @@ pub const SESSION_TOKEN: &str = "session";
 pub struct SessionRequest {
     pub skill: SkillKey,
     pub version: SkillVersion,
+    pub action: ActionName,
     pub requester: Requester,
     pub execution_id: ExecutionId,
     /// Replaces the time of the execution's earlier request, so 0 withdraws that one.
@@ -50,7 +59,7 @@ pub struct SessionRequest {
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SessionReply {
-    /// Absent if a new session would be the same, because the server is stateless or has run only reads.
+    /// Identifies the session and what is selected in it. Absent if the call does not depend on either.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub session: Option<Fingerprint>,
 }

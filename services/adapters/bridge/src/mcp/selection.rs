@@ -10,16 +10,9 @@ use crate::store::{Section, Store, StoreError};
 
 const SELECTING_WORDS: &str = "use switch connect login cd chdir navigate begin";
 
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub enum Selection {
-    /// The session is new, and its [`Marker`] has not been read yet.
-    #[default]
-    Unknown,
-    Absent,
-    Made,
-    /// It was made in a lost session, and no caller has been notified yet.
-    Lost,
-}
+/// A read with the verb `select` is a query, unless its name has one of these words.
+const SELECTED_WORDS: &str =
+    "account cluster context database db namespace page project schema tab workspace";
 
 /// The stored fact that a requester has selected something. It outlasts the session and the process.
 pub struct Marker(Section);
@@ -65,6 +58,6 @@ fn unavailable<T: Default>(error: StoreError) -> Result<T, Failure> {
 
 pub fn is_selecting(action: &str, is_read: bool) -> bool {
     let name = words(action);
-    // A read with this verb is a query.
-    has_any(&name, SELECTING_WORDS) || (!is_read && has_any(&name, "select"))
+    has_any(&name, SELECTING_WORDS)
+        || (has_any(&name, "select") && (!is_read || has_any(&name, SELECTED_WORDS)))
 }

@@ -10,7 +10,7 @@ use std::{
 
 use contracts::{
     canonical::Digest,
-    ids::{ConnectionId, ExecutionId, Fingerprint},
+    ids::{ConnectionId, ExecutionId},
     requester::{Requester, SessionRequest},
     step_error::StepError,
 };
@@ -19,13 +19,14 @@ use tokio::{
     sync::Semaphore,
     time::{Instant, sleep},
 };
-use worker::{Call, Failure};
+use worker::Failure;
 
 use super::{
     connection::McpConnection,
     endpoint::{Endpoint, Kind},
     open_error::OpenError,
-    selection::{Marker, Selection, is_selecting},
+    selection::Marker,
+    session_state::{SessionState, Use},
 };
 use crate::{accounts::Account, file::Sessions};
 
@@ -47,10 +48,6 @@ const EVICTION_INTERVAL_MIN: Duration = Duration::from_secs(1);
 /// them time out, and again on each retry.
 static PROCESS_STARTS: LazyLock<Semaphore> =
     LazyLock::new(|| Semaphore::new(available_parallelism().map_or(1, NonZeroUsize::get)));
-
-const LOST: &str = "the call was not sent, because the MCP server has lost its session: whatever earlier calls selected there, such \
-                    as a database, is reset. Select it again, and repeat the call. If the server keeps no such state, its owner can \
-                    set `stateless: true`";
 
 pub struct SessionPool {
     pub endpoint: Endpoint,
@@ -78,16 +75,7 @@ struct Entry {
 pub struct Session {
     pub endpoint: Endpoint,
     connection: tokio::sync::Mutex<Option<McpConnection>>,
-    state: Mutex<State>,
-}
-
-#[derive(Default)]
-struct State {
-    /// Identifies the connection once it has run anything but a read, and so may differ from a new one.
-    identity: Option<Fingerprint>,
-    selection: Selection,
-    /// Whether this process has tried to set the [`Marker`].
-    is_marked: bool,
+    state: Mutex<SessionState>,
 }
 
 /// A call's use of a session, which prevents its eviction.
@@ -151,36 +139,23 @@ impl SessionPool {
         Ok(lease)
     }
 
-    /// Keeps the requester's session for a call that waits, and returns its identity, unless a new one would be the same.
-    pub fn keep(&self, request: &SessionRequest) -> Option<Fingerprint> {
+    /// Keeps the requester's session for a call that waits, unless a new one would be the same.
+    pub fn keep(&self, request: &SessionRequest) {
         let mut sessions = self.lock();
-        let entry = sessions.get_mut(&self.owner(Some(&request.requester)))?;
-        let identity = entry.session.state().identity.clone()?;
+        let entry = sessions.get_mut(&self.owner(Some(&request.requester)));
+        let Some(entry) = entry.filter(|it| it.session.state().identity().is_some()) else {
+            return;
+        };
         let now = Instant::now();
         let until = now.checked_add(Duration::from_millis(request.keep_ms));
         entry
             .kept
             .extend(until.map(|it| (request.execution_id, it)));
         entry.kept.retain(|_, until| now < *until);
-        Some(identity)
     }
 
-    /// Returns the identity of the session with this [`Requester::session`], unless a new one would be the same.
-    pub fn identity(&self, requester: Digest) -> Option<Fingerprint> {
-        self.session_of(requester)?.state().identity.clone()
-    }
-
-    /// Like [`Self::identity`], but only if a call has selected something in the session.
-    pub fn identity_with_selection(&self, requester: Digest) -> Option<Fingerprint> {
-        let session = self.session_of(requester)?;
-        let state = session.state();
-        state
-            .identity
-            .clone()
-            .filter(|_id| state.selection == Selection::Made)
-    }
-
-    fn session_of(&self, requester: Digest) -> Option<Arc<Session>> {
+    /// Returns the session with this [`Requester::session`].
+    pub fn session_of(&self, requester: Digest) -> Option<Arc<Session>> {
         let is_own = |owner: &Owner| match owner {
             Owner::Requester(it, _) => *it == requester,
             Owner::Everyone => !self.is_separate,
@@ -326,7 +301,7 @@ impl Session {
         {
             return Ok(connection.clone());
         }
-        self.forget_state();
+        self.state().reset();
         if let Some(lost) = current.take() {
             lost.close().await;
         }
@@ -343,30 +318,15 @@ impl Session {
     }
 
     /// Before a call, learns whether an earlier session had a selection, and stores that this one is about to have one.
-    pub async fn track_selection(
-        &self,
-        connection: &McpConnection,
-        marker: &Marker,
-        is_selecting: bool,
-    ) -> Result<(), Failure> {
-        if !self.has_state(connection) {
-            return Ok(());
+    pub async fn track_selection(&self, marker: &Marker, usage: Use) -> Result<(), Failure> {
+        if self.state().needs_marker() {
+            let is_lost = worker::requester().is_some_and(|it| it.is_after_restore)
+                || marker.is_set().await?;
+            self.state().learn_loss(is_lost);
         }
-        if is_selecting {
-            if !self.state().is_marked {
-                marker.set(true).await?;
-                self.state().is_marked = true;
-            }
-        } else if self.state().selection == Selection::Unknown {
-            let found = if marker.is_set().await? {
-                Selection::Lost
-            } else {
-                Selection::Absent
-            };
-            let mut state = self.state();
-            if state.selection == Selection::Unknown {
-                state.selection = found;
-            }
+        if usage == Use::Select && !self.state().is_marked {
+            marker.set(true).await?;
+            self.state().is_marked = true;
         }
         Ok(())
     }
@@ -374,68 +334,24 @@ impl Session {
     /// Deletes the marker once a call has reported the loss of the selection. If that fails, the loss is reported again after a
     /// restart.
     pub async fn settle_loss(&self, marker: &Marker) {
-        if self.state().selection != Selection::Absent {
+        if !self.state().has_reported_loss() {
             return;
         }
         self.state().is_marked = false;
         let _ = marker.set(false).await;
-        // Another call may have selected something in the meantime.
-        if self.state().selection == Selection::Made {
+        // Another call may have started to select something in the meantime.
+        let is_selecting = self.state().is_marked;
+        if is_selecting || self.state().has_selection() {
             let is_marked = marker.set(true).await.is_ok();
             self.state().is_marked = is_marked;
         }
     }
 
-    fn has_state(&self, connection: &McpConnection) -> bool {
+    pub fn has_state(&self, connection: &McpConnection) -> bool {
         !self.endpoint.is_stateless() && connection.has_session()
     }
 
-    /// Fails if the call relies on another session. Otherwise records that the call may change this one, and returns whether
-    /// an earlier call may have.
-    pub fn admit(
-        &self,
-        call: &Call,
-        connection: &McpConnection,
-        is_read: bool,
-    ) -> Result<bool, Failure> {
-        if !self.has_state(connection) {
-            return Ok(false);
-        }
-        let mut state = self.state();
-        let is_selecting = is_selecting(&call.action, is_read);
-        let is_lost = match worker::requester().and_then(|it| it.approved_session) {
-            Some(bound) => state.identity != Some(bound),
-            None if state.selection == Selection::Lost && !is_selecting => {
-                state.selection = Selection::Absent;
-                true
-            }
-            None => false,
-        };
-        let has_state = state.identity.is_some();
-        // After a loss, the next approval must cover the new session, whatever runs in it until the vote.
-        if !is_read || is_selecting || is_lost {
-            let attempt = format!("{} {}", call.idempotency_key, call.attempt);
-            let identity = || Fingerprint::of(Digest::of(attempt.as_bytes()));
-            state.identity.get_or_insert_with(identity);
-        }
-        if is_lost {
-            return Err(Failure::of(StepError::SessionLost, LOST));
-        }
-        if is_selecting {
-            state.selection = Selection::Made;
-        }
-        Ok(has_state)
-    }
-
-    fn forget_state(&self) {
-        let mut state = self.state();
-        state.identity = None;
-        if state.selection == Selection::Made {
-            state.selection = Selection::Lost;
-        }
-    }
-
-    fn state(&self) -> MutexGuard<'_, State> {
+    pub fn state(&self) -> MutexGuard<'_, SessionState> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 

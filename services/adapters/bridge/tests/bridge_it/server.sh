@@ -26,7 +26,9 @@ tools() {
 # Asks the client for something, and puts whether it agrees into `said`.
 ask() {
     printf '{"jsonrpc":"2.0","id":"question","method":"%s","params":%s}\n' "$1" "$2"
-    IFS= read -r said
+    while IFS= read -r said; do
+        case $said in *'"id":"question"'*) break ;; esac
+    done
     case $said in *'"decline"'* | *'"cancel"'* | *'"error"'*) said=no ;; *) said=yes ;; esac
 }
 

@@ -136,6 +136,8 @@ impl ExecutionState {
             connection_id,
             session,
             approved_session: None,
+            age_ms: None,
+            is_after_restore: false,
         }
     }
 

@@ -7,8 +7,8 @@ use contracts::{ids::Fingerprint, plan::PlanStep, step_error::StepError};
 use super::permission::{Permission, approval_rule};
 use crate::execution::{state::Run, step::Step};
 
-const LOST: &str = "the tool's server has lost the session for which this call was approved: whatever earlier calls \
-                    selected in it, such as a database or a directory, is reset";
+const LOST: &str = "the tool's server has lost the session for which this call was approved, or a later call has selected \
+                    something else there: the call may now act on another database or directory";
 
 /// Returns the session of the latest approval request that a step can rely on.
 pub(in crate::execution) fn approved_session<'a>(

@@ -21,9 +21,10 @@ for line in sys.stdin:
         calls += 1
         with open(sys.argv[1], "a") as file:
             print(calls, end=" ", file=file)
-        if request["params"].get("arguments", {}).get("note") == "crash":
+        note = request["params"].get("arguments", {}).get("note")
+        if note == "crash":
             break
-        reply = {"result": {"content": []}}
+        reply = {"result": {"content": [], "isError": note == "missing"}}
     else:
         reply = {"error": {"code": -32601, "message": "unknown method"}}
     if "id" in request:

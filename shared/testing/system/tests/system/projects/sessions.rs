@@ -128,6 +128,80 @@ async fn the_first_call_after_a_selection_was_lost_is_not_sent() {
 }
 
 #[tokio::test]
+async fn neither_a_read_nor_a_failed_selection_hides_a_loss() {
+    let shop = counter(false, "ask");
+    let mut world = shop.up().await;
+    for has_failed_selection in [false, true] {
+        assert_eq!(call(&world, "select", "staging").await["outcome"], "done");
+        restart(&shop, &mut world).await;
+        if has_failed_selection {
+            assert_ne!(call(&world, "select", "missing").await["outcome"], "done");
+        }
+        assert_eq!(call(&world, "list", "rows").await["outcome"], "failed");
+    }
+    assert_eq!(counts(&shop), "1 1 1 ");
+    world.replays_without_differences();
+}
+
+#[tokio::test]
+async fn every_call_that_was_requested_before_a_loss_was_reported_fails_unsent() {
+    let shop = counter(false, "allow");
+    let mut world = shop.up().await;
+    assert_eq!(call(&world, "select", "staging").await["outcome"], "done");
+    restart(&shop, &mut world).await;
+    world.ask(&["hold", "place", "--all"]);
+    let held = ["a", "b", "c"].map(|note| {
+        let draft = json!({ "steps": [{ "id": "call", "uses": "shop/migrate", "with": { "note": note } }] });
+        world.submit(&["Migrate", "--as", "desktop-agent", "--draft", &draft.to_string()])
+    });
+    world.ask(&["hold", "lift", "--all"]);
+    for id in &held {
+        world.watch(id).exits(1);
+    }
+    assert_eq!(counts(&shop), "1 ");
+    world.replays_without_differences();
+}
+
+#[tokio::test]
+async fn the_first_call_after_a_restore_is_not_sent() {
+    let shop = counter(false, "allow");
+    let mut world = shop.up().await;
+    assert_eq!(call(&world, "select", "staging").await["outcome"], "done");
+    shop.replace_by_restore(&mut world).await;
+    assert_eq!(call(&world, "migrate", "42").await["outcome"], "failed");
+    assert_eq!(call(&world, "migrate", "42").await["outcome"], "done");
+    assert_eq!(counts(&shop), "1 1 ");
+}
+
+#[tokio::test]
+async fn an_approval_covers_the_selection() {
+    let shop = counter(false, "ask");
+    let world = shop.up().await;
+    // Each case selects something between the request and the vote. The first request is made without a selection.
+    for (selected, needs_approval) in [("staging", true), ("staging", false), ("production", true)]
+    {
+        let waiting = call(&world, "migrate", "42").await;
+        let id = waiting["executionId"].as_str().unwrap();
+        assert_eq!(call(&world, "select", selected).await["outcome"], "done");
+        let before = counts(&shop);
+        world.ask(&["approve", id, "--yes"]);
+        if needs_approval {
+            poll("approval is requested again", async || {
+                world
+                    .ask(&["approvals", "--execution", id])
+                    .to_string()
+                    .contains("selected something else")
+            })
+            .await;
+            assert_eq!(counts(&shop), before);
+            world.ask(&["approve", id, "--yes"]);
+        }
+        world.watch(id).exits(0);
+    }
+    world.replays_without_differences();
+}
+
+#[tokio::test]
 async fn a_selection_is_reported_as_lost_after_its_session_has_made_room() {
     let shop = counter(false, "allow");
     let file = fs::read_to_string(shop.file()).unwrap();
