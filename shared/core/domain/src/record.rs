@@ -302,8 +302,14 @@ fn may_have_unrecorded_calls(known: &ExecutionState) -> bool {
 }
 
 fn describe_unrecorded_calls(known: &ExecutionState, stop: &Stop) -> Option<String> {
-    (stop.code != FailureCode::StepFailed && may_have_unrecorded_calls(known))
-        .then(|| contracts::wording::CANCELLED_BY_RESTORE.to_owned())
+    // After a step's failure, the later ones get their unknown outcomes only when the run resumes.
+    let has_unchecked_steps = || {
+        let mut steps = known.steps().into_iter().flat_map(BTreeMap::values);
+        known.is_under_review && steps.any(|it| it.compensates.is_none() && it.is_before_start())
+    };
+    (may_have_unrecorded_calls(known)
+        || (stop.code == FailureCode::StepFailed && has_unchecked_steps()))
+    .then(|| contracts::wording::CANCELLED_BY_RESTORE.to_owned())
 }
 
 /// Returns the holds that block steps. None are reported while the run is paused.

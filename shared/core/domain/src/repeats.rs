@@ -20,7 +20,6 @@ use contracts::{
     facts::facts_digest,
     ids::{ExecutionId, Fingerprint, StepId},
     record::{Head, RecordedEvent},
-    step_error::StepError,
     subject::AggregateId,
     task::{RepeatedCall, RepeatedOutcome},
     time::Timestamp,
@@ -218,28 +217,14 @@ pub fn steps_before(known: &ExecutionState, event: &Event) -> Vec<(StepId, Role)
         Event::StepFailed(failure) if leaves_unknown(known, failure) => {
             vec![(failure.step_id.clone(), Role::Guard)]
         }
-        Event::ExecutionFailed(failure) => {
-            let is_restored = has_restored_failure(known);
-            let roles = steps_and_items(known).into_iter().filter_map(|id| {
-                if is_restored && is_unchecked(known, &id) {
-                    return Some((id, Role::Guard));
-                }
-                role_in_failure(known, &id, failure.error_code).map(|it| (id, it))
-            });
-            roles.collect()
-        }
+        Event::ExecutionFailed(failure) => steps_and_items(known)
+            .into_iter()
+            .filter_map(|id| role_in_failure(known, &id, failure.error_code).map(|it| (id, it)))
+            .collect(),
         _ => Vec::new(),
     };
     steps.retain(|(id, _)| effect_of(known, id).is_some());
     steps
-}
-
-/// Returns whether a step may have run before a restore. So may the later ones, whose effects may not have been known then.
-fn has_restored_failure(known: &ExecutionState) -> bool {
-    let steps = known.steps().into_iter().flat_map(BTreeMap::values);
-    steps
-        .filter_map(|it| it.failure.as_ref())
-        .any(|it| it.error_code == StepError::Restored.as_str())
 }
 
 fn leaves_unknown(known: &ExecutionState, failure: &StepFailed) -> bool {
@@ -252,6 +237,7 @@ fn leaves_unknown(known: &ExecutionState, failure: &StepFailed) -> bool {
 fn role_in_failure(known: &ExecutionState, id: &StepId, code: FailureCode) -> Option<Role> {
     match known.step(id).filter(|it| it.output().is_some()) {
         Some(step) => (!step.compensated && known.intent.schedule.is_none()).then_some(Role::Guard),
+        None if is_unchecked(known, id) => Some(Role::Guard),
         None => code.may_retry().then_some(Role::Retryable),
     }
 }

@@ -331,6 +331,10 @@ fn stopped(sources: Sources<'_>, step: &StepSummary) -> Described {
         return Described::new(Outcome::NotRun, "Skipped", reasons);
     }
     if let Some(resolved) = &step.resolved {
+        // The step was resumed after its resolution.
+        if let Some(cancelled) = cancelled(sources).filter(|it| it.at > Some(resolved.at)) {
+            return cancelled;
+        }
         let decision = Decision {
             by: resolved.by.clone(),
             at: resolved.at,

@@ -11,7 +11,7 @@ use contracts::{
 };
 use serde_json::{Map, Value, json};
 
-use super::{is_outcome_unknown, is_partial};
+use super::{is_by_restore, is_outcome_unknown, is_partial};
 
 const PARTIAL: &str = "Do NOT submit this plan again, which would repeat its completed steps. Submit only the missing steps, \
  including any that were rolled back.";
@@ -20,6 +20,9 @@ const STOPPED: &str = "Do NOT submit this plan again, or its missing steps: they
  which steps have completed.";
 
 const UNRESOLVED: &str = "Do NOT submit this plan again: tell the user that an operator must resolve the unknown outcome first.";
+
+const RESTORED: &str = "Do NOT submit this plan again, or its missing steps: they may have run before a restore. Tell the user \
+ that an operator must check them first.";
 
 const INCOMPLETE_ROLLBACK: &str = "The rollback is INCOMPLETE. Do NOT submit this plan again: tell the user that an \
  operator must finish the rollback first.";
@@ -34,6 +37,7 @@ pub(super) fn partial_advice(output: &GetOutput) -> &'static str {
         Some(_) => INCOMPLETE_ROLLBACK,
         None if is_stopped => STOPPED,
         None if is_outcome_unknown(output) => UNRESOLVED,
+        None if output.execution.failure.as_ref().is_some_and(is_by_restore) => RESTORED,
         None => PARTIAL,
     }
 }

@@ -186,5 +186,41 @@ async fn a_restored_plan_guards_the_steps_and_items_that_it_does_not_reach() {
     assert!(shop.calls().is_empty());
     let log = world.type_in(&["log", &original]).out;
     assert!(!log.contains("Not run"), "{log}");
+    let failure = &world.ask(&["execution", "get", &original])["execution"]["failure"];
+    assert_contains(
+        &failure.to_string(),
+        "check the target system before you resubmit",
+    );
     world.replays_without_differences();
+}
+
+#[tokio::test]
+async fn cancelling_a_resumed_call_reports_it_as_stopped() {
+    let failing = Router::new().fallback(any(async || StatusCode::INTERNAL_SERVER_ERROR));
+    let failing = ThreadServer::start(failing);
+    let shop = Shop::new("");
+    let tools = shop
+        .tools()
+        .replace(&shop.url(), &format!("http://{}", failing.address));
+    fs::write(shop.file(), tools + "rules: [{ allow: shop/order }]").unwrap();
+    let world = shop.up().await;
+    let unknown = call(&world, "order", "a").await;
+    let id = execution(&unknown);
+    world.ask(&["hold", "place", "--all"]);
+    world.ask(&[
+        "execution",
+        "resolve",
+        id,
+        "call",
+        "--not-done",
+        "--reason",
+        "no such order",
+    ]);
+    world.wait_until(id, "execution.held").await;
+
+    assert_eq!(
+        world.ask(&["execution", "cancel", id])["executions"]["stopped"],
+        json!([id])
+    );
+    assert_eq!(world.ask(&["log", id])["outcome"], "cancelled");
 }
