@@ -1,7 +1,7 @@
 //! Serves the tools, prompts and resources of an MCP server as actions.
 //!
 //! * `sessions`: separates the state of requesters; [`connection`]: a session's connection, reopened when it is lost
-//! * `session_state`: what a call can rely on in its session; `selection`: the tools that select what later calls act on
+//! * `session_state`: what a call can rely on in its session; `selection`: stores what it has selected
 //! * `exchange`: the messages of one call; `tasks` and `subscriptions`: work that outlasts a request
 //! * [`open_error`]: why a connection failed; `request`: builds requests
 //! * `task_marks`: the tools that require a task; `subscribers`: the subscribed resources of a connection
@@ -50,6 +50,7 @@ use contracts::{
     canonical::Digest,
     ids::{ActionName, Fingerprint},
     requester::SessionRequest,
+    selection::is_selecting,
     server_queue::{TurnCommand, TurnRequest, WAIT_MAX},
     step_error::StepError,
 };
@@ -66,7 +67,7 @@ use self::{
     open_error::OpenError,
     queue::{Need, Queue, Turn},
     routing::Listener,
-    selection::{Marker, is_selecting},
+    selection::Markers,
     session_state::{Use, unselected},
     sessions::{Session, SessionPool},
 };
@@ -88,8 +89,9 @@ pub struct Server {
     is_personal: bool,
     actions: BTreeMap<ActionName, McpAction>,
     queue: Arc<Queue>,
-    /// Present if one of the tools selects something.
-    selections: Option<Store>,
+    /// The actions that select what later calls act on.
+    selecting: BTreeSet<String>,
+    store: Store,
     /// The actions whose tools differed from the signed ones when they were last compared.
     changed: Mutex<BTreeSet<ActionName>>,
 }
@@ -100,7 +102,8 @@ impl Server {
         Ok(Self {
             sessions: Arc::new(SessionPool::new(endpoint, is_personal)),
             is_personal,
-            selections: selections(&tools.actions, store),
+            selecting: selecting(&tools.actions),
+            store: store.clone(),
             actions: tools.actions,
             queue: Arc::default(),
             changed: Mutex::default(),
@@ -113,7 +116,8 @@ impl Server {
         Self {
             sessions: Arc::clone(&self.sessions),
             is_personal: self.is_personal,
-            selections: selections(&actions, store),
+            selecting: selecting(&actions),
+            store: store.clone(),
             actions,
             queue: Arc::clone(&self.queue),
             changed: Mutex::default(),
@@ -252,8 +256,7 @@ impl Server {
         } else if !session.as_ref()?.state().has_selection() {
             return None;
         }
-        let action = request.action.as_str();
-        if self.selections.is_none() || is_selecting(action, self.is_read(action)) {
+        if self.selecting.is_empty() || self.selecting.contains(request.action.as_str()) {
             return session?.state().identity();
         }
         let identity = session.and_then(|it| it.state().identity_with_selections());
@@ -295,7 +298,7 @@ impl Server {
         progress: &Progress,
     ) -> Result<Response, Failure> {
         let endpoint = &session.endpoint;
-        let usage = if is_selecting(&call.action, self.is_read(&call.action)) {
+        let usage = if self.selecting.contains(&call.action) {
             Use::Select
         } else if is_read {
             Use::Read
@@ -393,17 +396,21 @@ impl Server {
         let owner = requester
             .as_ref()
             .filter(|_requester| self.sessions.is_separate);
-        let marker = self
-            .selections
-            .as_ref()
-            .map(|store| Marker::new(store, &call.skill, owner.map(|it| it.session)));
-        if let Some(marker) = &marker {
-            Box::pin(session.track_selection(marker, usage)).await?;
+        let markers = Markers::new(
+            &self.store,
+            &call.skill,
+            owner.map(|it| it.session),
+            &self.selecting,
+        );
+        if !self.selecting.is_empty() {
+            Box::pin(session.track_selection(&markers, &call.action)).await?;
         }
         crate::check_start_window()?;
-        let admitted = session.state().admit(call, requester.as_ref(), usage);
-        if let Some(marker) = marker.filter(|_marker| admitted.is_err()) {
-            Box::pin(session.settle_loss(&marker)).await;
+        let admitted = session
+            .state()
+            .admit(call, requester.as_ref(), usage, &self.selecting);
+        if admitted.is_err() {
+            Box::pin(session.settle_loss(&markers)).await;
         }
         admitted
     }
@@ -432,11 +439,11 @@ impl Server {
     }
 }
 
-fn selections(actions: &BTreeMap<ActionName, McpAction>, store: &Store) -> Option<Store> {
-    let mut names = actions.keys();
-    names
-        .any(|it| is_selecting(it.as_str(), false))
-        .then(|| store.clone())
+fn selecting(actions: &BTreeMap<ActionName, McpAction>) -> BTreeSet<String> {
+    let selecting = actions
+        .iter()
+        .filter(|(name, it)| is_selecting(name.as_str(), it.reads_only));
+    selecting.map(|it| it.0.to_string()).collect()
 }
 
 fn is_signed(tool: Option<ListedTool>, action: &McpAction) -> bool {

@@ -6,8 +6,10 @@ use compiler::skills::EntryPoint;
 use contracts::{
     canonical::Digest,
     events::executor::{StepBlocked, StepStarted},
+    facts::facts_digest,
     ids::{Fingerprint, StepId},
     requester::{Requester, SESSION_TOKEN, SessionReply, SessionRequest},
+    selection::{Reliance, Stage, is_selecting},
 };
 use domain::{
     catalogue::Catalogue,
@@ -38,8 +40,48 @@ pub(super) fn requester(
         requester.age_ms = Some(started.started_at.since_ms(known.intent.received_at));
         requester.is_after_restore =
             restored_at.is_some_and(|it| started.started_at.since_ms(it) < RESTORE_MS);
+        requester.relies_on = reliance(known, &started.step_id);
     }
     requester
+}
+
+/// Returns `None` for the first attempt at a single call. Its agent may have sent it together with the call that selects.
+fn reliance(known: &ExecutionState, id: &StepId) -> Option<Reliance> {
+    let run = known.run()?;
+    let step = known.effective(id)?.planned;
+    if run.steps.len() == 1 && run.number == 1 && !run.was_paused {
+        return None;
+    }
+    let reversed = step.undoes.as_ref().and_then(|it| known.step(it));
+    let until = reversed.map_or(u64::MAX, |it| it.finished_version);
+    let mut selecting: Vec<_> = run
+        .steps_with_state()
+        .filter(|(it, _)| {
+            it.uses.key == step.uses.key
+                && it.batch.is_none()
+                && is_selecting(it.action.as_str(), false)
+        })
+        .collect();
+    let has_selecting_step = !selecting.is_empty();
+    selecting.retain(|(_, it)| it.output().is_some() && it.finished_version < until);
+    selecting.sort_by_key(|it| it.1.finished_version);
+    let stage = if reversed.is_some() {
+        Stage::Compensation
+    } else if has_selecting_step && selecting.is_empty() {
+        Stage::BeforeSelection
+    } else if run.number > 1 {
+        Stage::Retry
+    } else {
+        Stage::FirstRun
+    };
+    let own = selecting.into_iter().filter_map(|(it, _)| {
+        let inputs = known.effective_for(it).inputs().ok()?;
+        Some((it.action.to_string(), facts_digest(&inputs)))
+    });
+    Some(Reliance {
+        own: own.collect(),
+        stage,
+    })
 }
 
 pub(super) fn may_have_session(

@@ -69,6 +69,7 @@ pub mod retention;
 pub mod rule;
 pub mod runner;
 pub mod schedule;
+pub mod selection;
 pub mod server_queue;
 pub mod shared_state;
 pub mod size;

@@ -7,6 +7,7 @@ use crate::{
     ids::{
         ActionName, ConnectionId, ExecutionId, Fingerprint, PrincipalId, SkillKey, SkillVersion,
     },
+    selection::Reliance,
 };
 
 /// The header of a call that contains its [`Requester`], as JSON.
@@ -35,6 +36,8 @@ pub struct Requester {
     /// Whether a recent restore may have lost the fact that the requester has selected something in an MCP server's session.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_after_restore: bool,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub relies_on: Option<Reliance>,
 }
 
 /// The last token of the subject of a [`SessionRequest`].

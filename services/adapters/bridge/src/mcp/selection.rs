@@ -1,45 +1,63 @@
-//! Tools such as `use_database`, which select what the later calls of a session act on.
-//!
-//! No MCP annotation marks them, so their names are used. A match can only stop a call.
+//! Stores which selections a session has, so that their loss is noticed. See [`contracts::selection`].
 
-use contracts::{canonical::Digest, step_error::StepError};
-use skills::words::{has_any, words};
+use std::collections::BTreeSet;
+
+use contracts::{canonical::Digest, facts::facts_digest, step_error::StepError};
 use worker::Failure;
 
 use crate::store::{Section, Store, StoreError};
 
-const SELECTING_WORDS: &str = "use switch connect login cd chdir navigate begin";
+/// The stored facts that a requester has selected something, for each selecting action. They outlast the session and the process.
+pub struct Markers<'a> {
+    section: Section,
+    /// All selecting actions of the server.
+    pub actions: &'a BTreeSet<String>,
+}
 
-/// A read with the verb `select` is a query, unless its name has one of these words.
-const SELECTED_WORDS: &str =
-    "account cluster context database db namespace page project schema tab workspace";
-
-/// The stored fact that a requester has selected something. It outlasts the session and the process.
-pub struct Marker(Section);
-
-impl Marker {
-    const NAME: &str = "selection";
-
+impl<'a> Markers<'a> {
     /// `requester` is absent if all calls share a session.
-    pub fn new(store: &Store, skill: &str, requester: Option<Digest>) -> Self {
-        Self(store.session_section(skill, requester))
+    pub fn new(
+        store: &Store,
+        skill: &str,
+        requester: Option<Digest>,
+        actions: &'a BTreeSet<String>,
+    ) -> Self {
+        Self {
+            section: store.session_section(skill, requester),
+            actions,
+        }
     }
 
-    pub async fn is_set(&self) -> Result<bool, Failure> {
-        self.0.is_marked(Self::NAME).await.or_else(unavailable)
+    pub async fn marked(&self) -> Result<BTreeSet<String>, Failure> {
+        let mut marked = BTreeSet::new();
+        for action in self.actions {
+            if self
+                .section
+                .is_marked(&name(action))
+                .await
+                .or_else(unavailable)?
+            {
+                marked.insert(action.clone());
+            }
+        }
+        Ok(marked)
     }
 
-    pub async fn set(&self, is_set: bool) -> Result<(), Failure> {
+    pub async fn set(&self, action: &str, is_set: bool) -> Result<(), Failure> {
         let changing = async {
-            let locked = self.0.lock().await?;
+            let locked = self.section.lock().await?;
             if is_set {
-                locked.mark(Self::NAME).await
+                locked.mark(&name(action)).await
             } else {
-                locked.delete(Self::NAME).await
+                locked.delete(&name(action)).await
             }
         };
         changing.await.or_else(unavailable)
     }
+}
+
+fn name(action: &str) -> String {
+    facts_digest(&action).to_string()
 }
 
 /// A call waits for the end of an outage. A bridge that has no store at all still serves calls.
@@ -54,10 +72,4 @@ fn unavailable<T: Default>(error: StoreError) -> Result<T, Failure> {
     }
     tracing::warn!(%error, "cannot track a session's selection, so its loss may go unnoticed");
     Ok(T::default())
-}
-
-pub fn is_selecting(action: &str, is_read: bool) -> bool {
-    let name = words(action);
-    has_any(&name, SELECTING_WORDS)
-        || (has_any(&name, "select") && (!is_read || has_any(&name, SELECTED_WORDS)))
 }

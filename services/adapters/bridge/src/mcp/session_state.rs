@@ -1,13 +1,27 @@
 //! What calls have done to a session, and whether the next one can still rely on that.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet, VecDeque},
+    time::Duration,
+};
 
 use contracts::{
-    canonical::Digest, facts::facts_digest, ids::Fingerprint, requester::Requester,
+    canonical::Digest,
+    facts::facts_digest,
+    ids::Fingerprint,
+    requester::Requester,
+    selection::{Reliance, Selections, Stage},
     step_error::StepError,
 };
 use tokio::time::Instant;
 use worker::{Call, Failure, Reply};
+
+/// The number of earlier selections that are kept for calls that were requested before they were replaced.
+const HISTORY_MAX: usize = 64;
+
+const REPLACED: &str = "the call was not sent, because the MCP server's session no longer has the selection, such as a database, \
+                        that this work began with. Its requester must select that again before a retry, or submit the remaining \
+                        work again. If the server keeps no such state, its owner can set `stateless: true`";
 
 const LOST: &str = "the call was not sent, because the MCP server has lost its session: whatever earlier calls selected there, such \
                     as a database, is reset. Select it again, and repeat the call. If the server keeps no such state, its owner can \
@@ -29,23 +43,17 @@ pub enum Use {
 pub struct SessionState {
     /// Identifies the connection once it has run anything but a read, and so may differ from a new one.
     identity: Option<Fingerprint>,
-    /// The latest inputs of each selecting action.
-    selections: BTreeMap<String, Digest>,
-    loss: Loss,
-    /// Whether this process has set the session's [`Marker`](super::selection::Marker).
-    pub is_marked: bool,
-}
-
-/// Whether an earlier session had a selection that no call has made again.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-enum Loss {
-    /// The marker has not been read yet.
-    #[default]
-    Unknown,
-    Absent,
-    Unreported,
-    /// Calls that were requested before this time cannot have taken the loss into account.
-    Reported(Instant),
+    selections: Selections,
+    /// The run that has made each selection.
+    selected_by: BTreeMap<String, String>,
+    /// Earlier selections, oldest first, each with the time at which it ended. They are absent if they are not known.
+    history: VecDeque<(Option<Selections>, Instant)>,
+    /// The selections of an earlier session that no call has made again. Absent until the markers have been read.
+    lost: Option<BTreeSet<String>>,
+    /// When a call has reported that loss. Calls that were requested earlier cannot have taken it into account.
+    reported_at: Option<Instant>,
+    /// The actions whose [`Markers`](super::selection::Markers) this process has set.
+    pub marked: BTreeSet<String>,
 }
 
 /// Stands for any session without a selection.
@@ -68,22 +76,21 @@ impl SessionState {
         !self.selections.is_empty()
     }
 
-    pub fn needs_marker(&self) -> bool {
-        self.loss == Loss::Unknown
+    pub const fn needs_markers(&self) -> bool {
+        self.lost.is_none()
     }
 
-    pub fn learn_loss(&mut self, is_lost: bool) {
-        if self.needs_marker() {
-            self.loss = if is_lost {
-                Loss::Unreported
-            } else {
-                Loss::Absent
-            };
+    pub fn learn_loss(&mut self, lost: BTreeSet<String>) {
+        if self.needs_markers() {
+            if !lost.is_empty() {
+                self.history.push_back((None, Instant::now()));
+            }
+            self.lost = Some(lost);
         }
     }
 
-    pub const fn has_reported_loss(&self) -> bool {
-        matches!(self.loss, Loss::Reported(_))
+    pub fn reported_losses(&self) -> BTreeSet<String> {
+        self.reported_at.and(self.lost.clone()).unwrap_or_default()
     }
 
     /// Fails if the call relies on another session or selection. Otherwise returns whether an earlier call may have changed the
@@ -93,9 +100,36 @@ impl SessionState {
         call: &Call,
         requester: Option<&Requester>,
         usage: Use,
+        selecting: &BTreeSet<String>,
     ) -> Result<bool, Failure> {
         let had_identity = self.identity.is_some();
-        let checked = self.check(requester, usage);
+        let age = Duration::from_millis(requester.and_then(|it| it.age_ms).unwrap_or(0));
+        let reliance = requester.and_then(|it| it.relies_on.as_ref());
+        let bound = requester.and_then(|it| it.approved_session.as_ref());
+        let needs_no_selection = usage == Use::Select
+            || (usage == Use::Read
+                && reliance.is_some_and(|it| it.stage == Stage::BeforeSelection));
+        let unmet = reliance.filter(|it| {
+            !needs_no_selection
+                && !selecting
+                    .iter()
+                    .all(|action| self.meets(it, action, call, age))
+        });
+        let is_approved_as_is =
+            bound.is_some() && bound == self.identity_with_selections().as_ref();
+        let checked = if let Some(reliance) = unmet {
+            if matches!(reliance.stage, Stage::BeforeSelection | Stage::FirstRun) && self.has_loss()
+            {
+                self.reported_at.get_or_insert_with(Instant::now);
+            }
+            Err(permanent(REPLACED))
+        } else if bound.is_some_and(|it| !self.is_identified_by(it)) {
+            Err(Failure::of(StepError::SessionLost, CHANGED))
+        } else if needs_no_selection || reliance.is_some() || is_approved_as_is {
+            Ok(())
+        } else {
+            self.report_loss(age)
+        };
         // After a refusal, the next approval must cover this session, whatever runs in it until the vote.
         if usage == Use::Write || checked.is_err() {
             self.identify(call);
@@ -103,28 +137,47 @@ impl SessionState {
         checked.map(|()| had_identity)
     }
 
-    fn check(&mut self, requester: Option<&Requester>, usage: Use) -> Result<(), Failure> {
-        if let Some(bound) = requester.and_then(|it| it.approved_session.as_ref()) {
-            if Some(bound) == self.identity_with_selections().as_ref() {
-                return Ok(());
-            }
-            let is_current = Some(bound) == self.identity.as_ref()
-                || (*bound == unselected() && !self.has_selection());
-            if !is_current {
-                return Err(Failure::of(StepError::SessionLost, CHANGED));
-            }
+    fn is_identified_by(&self, bound: &Fingerprint) -> bool {
+        Some(bound) == self.identity.as_ref()
+            || Some(bound) == self.identity_with_selections().as_ref()
+            || (*bound == unselected() && !self.has_selection())
+    }
+
+    /// Returns whether an action's selection is the one that a call relies on.
+    fn meets(&self, reliance: &Reliance, action: &str, call: &Call, age: Duration) -> bool {
+        let current = self.selections.get(action);
+        if reliance.stage != Stage::Compensation
+            && self.selected_by.get(action) == Some(&call.run_id)
+        {
+            return true;
         }
-        let age = Duration::from_millis(requester.and_then(|it| it.age_ms).unwrap_or(0));
-        match self.loss {
-            _ if usage == Use::Select => return Ok(()),
-            Loss::Unreported => self.loss = Loss::Reported(Instant::now()),
-            Loss::Reported(at) if at.elapsed() < age => {}
-            Loss::Reported(_) | Loss::Unknown | Loss::Absent => return Ok(()),
+        if let Some(own) = reliance.own.get(action) {
+            return current == Some(own);
         }
-        // Another attempt would succeed, and so hide the loss from the requester.
-        let mut failure = Failure::of(StepError::SessionLost, LOST);
-        failure.retryable = false;
-        Err(failure)
+        let is_lost = self.lost.as_ref().is_some_and(|it| it.contains(action));
+        // A plan that makes its own selections is assumed to make all that it needs.
+        let is_self_contained = !reliance.own.is_empty();
+        if is_lost && !is_self_contained && self.reported_at.is_none_or(|it| it.elapsed() < age) {
+            return false;
+        }
+        match self.history.iter().find(|it| it.1.elapsed() < age) {
+            Some((Some(requested), _)) => current == requested.get(action),
+            Some((None, _)) => is_self_contained || current.is_none(),
+            None => true,
+        }
+    }
+
+    fn has_loss(&self) -> bool {
+        self.lost.as_ref().is_some_and(|it| !it.is_empty())
+    }
+
+    fn report_loss(&mut self, age: Duration) -> Result<(), Failure> {
+        let is_informed = self.reported_at.is_some_and(|it| it.elapsed() >= age);
+        if is_informed || !self.has_loss() {
+            return Ok(());
+        }
+        self.reported_at.get_or_insert_with(Instant::now);
+        Err(permanent(LOST))
     }
 
     /// Records the result of a selecting call. If its tool has reported an error, the earlier selection or its loss remains.
@@ -137,27 +190,55 @@ impl SessionState {
             }
             Reply::Error(_) | Reply::InProgress(_) | Reply::Accepted(_) => attempt(call),
             Reply::Output(_) => {
-                self.loss = Loss::Absent;
+                self.lost.get_or_insert_default().remove(&call.action);
                 facts_digest(&call.inputs)
             }
         };
         self.identify(call);
+        if self.selections.get(&call.action) != Some(&selected) {
+            self.end_selections();
+        }
         self.selections.insert(call.action.clone(), selected);
+        self.selected_by
+            .insert(call.action.clone(), call.run_id.clone());
     }
 
     /// Starts over for a new connection.
     pub fn reset(&mut self) {
         if self.has_selection() {
-            self.loss = Loss::Unreported;
+            self.end_selections();
+            let lost = self.lost.get_or_insert_default();
+            if self.reported_at.take().is_some() {
+                lost.clear();
+            }
+            lost.extend(std::mem::take(&mut self.selections).into_keys());
         }
         self.identity = None;
-        self.selections.clear();
+        self.selected_by.clear();
+    }
+
+    fn end_selections(&mut self) {
+        self.history
+            .push_back((Some(self.selections.clone()), Instant::now()));
+        if self.history.len() > HISTORY_MAX {
+            self.history.pop_front();
+            if let Some(oldest) = self.history.front_mut() {
+                oldest.0 = None;
+            }
+        }
     }
 
     fn identify(&mut self, call: &Call) {
         self.identity
             .get_or_insert_with(|| Fingerprint::of(attempt(call)));
     }
+}
+
+/// Another attempt could succeed, and so hide the loss from the requester.
+fn permanent(message: &str) -> Failure {
+    let mut failure = Failure::of(StepError::SessionLost, message);
+    failure.retryable = false;
+    failure
 }
 
 fn attempt(call: &Call) -> Digest {

@@ -25,8 +25,8 @@ use super::{
     connection::McpConnection,
     endpoint::{Endpoint, Kind},
     open_error::OpenError,
-    selection::Marker,
-    session_state::{SessionState, Use},
+    selection::Markers,
+    session_state::SessionState,
 };
 use crate::{accounts::Account, file::Sessions};
 
@@ -317,33 +317,38 @@ impl Session {
         Ok(current.insert(connection).clone())
     }
 
-    /// Before a call, learns whether an earlier session had a selection, and stores that this one is about to have one.
-    pub async fn track_selection(&self, marker: &Marker, usage: Use) -> Result<(), Failure> {
-        if self.state().needs_marker() {
-            let is_lost = worker::requester().is_some_and(|it| it.is_after_restore)
-                || marker.is_set().await?;
-            self.state().learn_loss(is_lost);
+    /// Before a call, learns what an earlier session had selected, and stores what this one is about to select.
+    pub async fn track_selection(
+        &self,
+        markers: &Markers<'_>,
+        action: &str,
+    ) -> Result<(), Failure> {
+        if self.state().needs_markers() {
+            let lost = if worker::requester().is_some_and(|it| it.is_after_restore) {
+                markers.actions.clone()
+            } else {
+                markers.marked().await?
+            };
+            self.state().learn_loss(lost);
         }
-        if usage == Use::Select && !self.state().is_marked {
-            marker.set(true).await?;
-            self.state().is_marked = true;
+        if markers.actions.contains(action) && !self.state().marked.contains(action) {
+            markers.set(action, true).await?;
+            self.state().marked.insert(action.to_owned());
         }
         Ok(())
     }
 
-    /// Deletes the marker once a call has reported the loss of the selection. If that fails, the loss is reported again after a
+    /// Deletes the markers of the selections whose loss a call has reported. If that fails, the loss is reported again after a
     /// restart.
-    pub async fn settle_loss(&self, marker: &Marker) {
-        if !self.state().has_reported_loss() {
-            return;
-        }
-        self.state().is_marked = false;
-        let _ = marker.set(false).await;
-        // Another call may have started to select something in the meantime.
-        let is_selecting = self.state().is_marked;
-        if is_selecting || self.state().has_selection() {
-            let is_marked = marker.set(true).await.is_ok();
-            self.state().is_marked = is_marked;
+    pub async fn settle_loss(&self, markers: &Markers<'_>) {
+        let reported = self.state().reported_losses();
+        for action in reported {
+            self.state().marked.remove(&action);
+            let _ = markers.set(&action, false).await;
+            // Another call may have selected it in the meantime.
+            if !self.state().reported_losses().contains(&action) {
+                let _ = markers.set(&action, true).await;
+            }
         }
     }
 

@@ -138,6 +138,7 @@ impl ExecutionState {
             approved_session: None,
             age_ms: None,
             is_after_restore: false,
+            relies_on: None,
         }
     }
 

@@ -10,6 +10,7 @@ mod repeats;
 mod retries;
 mod runner;
 mod schedules;
+mod selections;
 mod sessions;
 mod stops;
 mod suggest;

@@ -2,7 +2,9 @@
 //! database, so the same inputs can mean something else in another one. A call that was only queued in a lost session fails, as
 //! it would have if it had waited in the server.
 
-use contracts::{ids::Fingerprint, plan::PlanStep, step_error::StepError};
+use contracts::{
+    events::executor::StepBlocked, ids::Fingerprint, plan::PlanStep, step_error::StepError,
+};
 
 use super::permission::{Permission, approval_rule};
 use crate::execution::{state::Run, step::Step};
@@ -32,7 +34,8 @@ pub(super) fn bind_session(
     run: &Run,
     (step, state): (&PlanStep, &Step),
 ) -> Permission {
-    let is_lost = lost_session(state).is_some_and(|it| Some(it) == approved_session(run, step));
+    let request = run.approval_requests(step).next();
+    let is_lost = request.is_some_and(|it| has_lost_session(state, &it.opened));
     if !is_lost || !matches!(permission, Permission::Granted) {
         return permission;
     }
@@ -45,10 +48,12 @@ pub(super) fn bind_session(
     }
 }
 
-fn lost_session(state: &Step) -> Option<&Fingerprint> {
-    let failure = state.failure.as_ref()?;
-    if failure.attempt != state.attempts || failure.error_code != StepError::SessionLost.as_str() {
-        return None;
-    }
-    state.session.as_ref()
+/// A request that follows the failure can have the same session, if its selection has been made again.
+fn has_lost_session(state: &Step, request: &StepBlocked) -> bool {
+    let is_lost = state.failure.as_ref().is_some_and(|it| {
+        it.attempt == state.attempts
+            && it.error_code == StepError::SessionLost.as_str()
+            && request.blocked_at < it.failed_at
+    });
+    is_lost && state.session.is_some() && state.session == request.session
 }

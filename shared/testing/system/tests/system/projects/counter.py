@@ -12,10 +12,9 @@ for line in sys.stdin:
         info = {"name": "counter", "version": "1"}
         reply = {"result": {"protocolVersion": "2025-06-18", "capabilities": {"tools": {}}, "serverInfo": info}}
     elif method == "tools/list":
-        tools = [
-            {"name": name, "inputSchema": {"type": "object"}, "annotations": {"readOnlyHint": name == "list"}}
-            for name in ("list", "select", "migrate")
-        ]
+        selecting = {"openWorldHint": False, "destructiveHint": False}
+        hints = {"list": {"readOnlyHint": True}, "select": selecting, "use_schema": selecting, "migrate": {}}
+        tools = [{"name": name, "inputSchema": {"type": "object"}, "annotations": it} for name, it in hints.items()]
         reply = {"result": {"tools": tools}}
     elif method == "tools/call":
         calls += 1

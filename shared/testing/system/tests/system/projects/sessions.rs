@@ -8,20 +8,20 @@ use testkit::time::{poll, poll_within};
 use super::{Shop, call};
 use crate::{cli::assert_contains, world::World};
 
-fn counter(stateless: bool, migration_rule: &str) -> Shop {
+pub fn counter(stateless: bool, migration_rule: &str) -> Shop {
     let shop = Shop::new("");
     let server = shop.files.path().join("counter.py");
     fs::write(&server, include_str!("counter.py")).unwrap();
     let command = json!(["python3", server, shop.files.path().join("counts")]);
     let file = json!({
         "tools": { "shop": { "command": command, "stateless": stateless } },
-        "rules": [{ migration_rule: "shop/migrate" }, { "allow": "shop/select" }],
+        "rules": [{ migration_rule: "shop/migrate" }, { "allow": ["shop/select", "shop/use_schema"] }],
     });
     fs::write(shop.file(), file.to_string()).unwrap();
     shop
 }
 
-async fn restart(shop: &Shop, world: &mut World) {
+pub async fn restart(shop: &Shop, world: &mut World) {
     world.stop().await;
     world.again_with(&["--project", &shop.file()]).await;
 }
@@ -39,7 +39,7 @@ async fn approve_after_restart(first: &str, stateless: bool) -> (Shop, World, St
     (shop, world, id)
 }
 
-fn counts(shop: &Shop) -> String {
+pub fn counts(shop: &Shop) -> String {
     fs::read_to_string(shop.files.path().join("counts")).unwrap()
 }
 
