@@ -52,6 +52,8 @@ pub struct SessionState {
     lost: Option<BTreeSet<String>>,
     /// When a call has reported that loss. Calls that were requested earlier cannot have taken it into account.
     reported_at: Option<Instant>,
+    /// The executions whose approvers were asked again because of that loss.
+    warned: BTreeSet<String>,
     /// The actions whose [`Markers`](super::selection::Markers) this process has set.
     pub marked: BTreeSet<String>,
 }
@@ -115,8 +117,9 @@ impl SessionState {
                     .iter()
                     .all(|action| self.meets(it, action, call, age))
         });
-        let is_approved_as_is =
-            bound.is_some() && bound == self.identity_with_selections().as_ref();
+        let is_approved_as_is = self.warned.contains(&call.execution_id)
+            && bound.is_some()
+            && bound == self.identity_with_selections().as_ref();
         let checked = if let Some(reliance) = unmet {
             if matches!(reliance.stage, Stage::BeforeSelection | Stage::FirstRun) && self.has_loss()
             {
@@ -124,6 +127,9 @@ impl SessionState {
             }
             Err(permanent(REPLACED))
         } else if bound.is_some_and(|it| !self.is_identified_by(it)) {
+            if self.has_loss() && self.reported_at.is_none_or(|it| it.elapsed() < age) {
+                self.warned.insert(call.execution_id.clone());
+            }
             Err(Failure::of(StepError::SessionLost, CHANGED))
         } else if needs_no_selection || reliance.is_some() || is_approved_as_is {
             Ok(())
@@ -215,6 +221,7 @@ impl SessionState {
         }
         self.identity = None;
         self.selected_by.clear();
+        self.warned.clear();
     }
 
     fn end_selections(&mut self) {

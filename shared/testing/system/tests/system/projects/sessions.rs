@@ -61,6 +61,27 @@ async fn a_call_whose_session_is_lost_needs_another_approval() {
 }
 
 #[tokio::test]
+async fn the_warning_about_one_call_does_not_hide_a_loss_from_the_next() {
+    let (shop, world, id) = approve_after_restart("select", false).await;
+    poll("approval is requested again", async || {
+        world
+            .ask(&["approvals", "--execution", &id])
+            .to_string()
+            .contains("has lost the session")
+    })
+    .await;
+    let next = call(&world, "migrate", "43").await;
+    let next = next["executionId"].as_str().unwrap();
+    world.ask(&["approve", next, "--yes"]);
+    world.watch(next).exits(1);
+    assert_eq!(counts(&shop), "1 ");
+
+    world.ask(&["approve", &id, "--yes"]);
+    world.watch(&id).exits(0);
+    world.replays_without_differences();
+}
+
+#[tokio::test]
 async fn an_approval_outlasts_a_stateless_session_or_one_that_has_only_read() {
     for (first, stateless) in [("select", true), ("list", false)] {
         let (shop, world, id) = approve_after_restart(first, stateless).await;
