@@ -221,8 +221,19 @@ async fn rejects_and_recovers(address: SocketAddr, connections: usize, limit: &s
     let request = async || -> Response {
         http::post(address, "/v1/intent.submit", &[], &vec![b' '; 200_000]).await
     };
-    let occupied = occupy(address, connections).await;
-    let rejected = request().await;
+    let mut occupied = occupy(address, connections).await;
+    // An earlier connection may close only now, and free a slot.
+    let filling = async {
+        loop {
+            let response = request().await;
+            if response.status == 503 {
+                return response;
+            }
+            response.is(Code::Unauthenticated);
+            occupied.extend(occupy(address, 4).await);
+        }
+    };
+    let rejected = within(60, "a rejection", filling).await;
     rejected.is(Code::ServiceUnavailable).mentions(limit);
     assert_eq!(rejected.header("retry-after"), Some("1"));
     assert_eq!(http::get(address, "/healthz").await.status, 200);
