@@ -245,8 +245,8 @@ impl Section {
             .await
     }
 
-    pub async fn is_marked(&self, name: &str) -> Result<bool, StoreError> {
-        self.store.place().await?.is_marked(&self.key(name)).await
+    pub async fn get_plain(&self, name: &str) -> Result<Option<i64>, StoreError> {
+        self.store.place().await?.get_plain(&self.key(name)).await
     }
 
     pub async fn lock(&self) -> Result<Locked, StoreError> {
@@ -268,9 +268,9 @@ impl Locked {
         place.put(&self.section.key(name), &json!(value)).await
     }
 
-    pub async fn mark(&self, name: &str) -> Result<(), StoreError> {
+    pub async fn put_plain(&self, name: &str, number: i64) -> Result<(), StoreError> {
         let place = self.section.store.place().await?;
-        place.mark(&self.section.key(name)).await
+        place.put_plain(&self.section.key(name), number).await
     }
 
     pub async fn delete(&self, name: &str) -> Result<(), StoreError> {

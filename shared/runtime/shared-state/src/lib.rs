@@ -129,13 +129,15 @@ impl Store {
         self.replace(key, self.seal(key, value)?).await
     }
 
-    /// Stores that a key exists. That is no secret, so it is not encrypted, and replicas with any key can read it.
-    pub async fn mark(&self, key: &str) -> Result<(), StoreError> {
-        self.replace(key, Bytes::from_static(b"true")).await
+    /// Stores a number that is no secret. It is not encrypted, so that replicas with any key can read it.
+    pub async fn put_plain(&self, key: &str, number: i64) -> Result<(), StoreError> {
+        self.replace(key, number.to_string().into()).await
     }
 
-    pub async fn is_marked(&self, key: &str) -> Result<bool, StoreError> {
-        Ok(!self.read(key).await?.is_empty())
+    /// Returns the number from [`Self::put_plain`], or 0 for any other value.
+    pub async fn get_plain(&self, key: &str) -> Result<Option<i64>, StoreError> {
+        let value = self.read(key).await?;
+        Ok((!value.is_empty()).then(|| serde_json::from_slice(&value).unwrap_or(0)))
     }
 
     /// Like [`Self::put`], without a value.

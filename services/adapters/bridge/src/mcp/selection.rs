@@ -1,11 +1,23 @@
 //! Stores which selections a session has, so that their loss is noticed. See [`contracts::selection`].
 
-use std::collections::BTreeSet;
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::{Duration, SystemTime},
+};
 
 use contracts::{canonical::Digest, facts::facts_digest, step_error::StepError};
 use worker::Failure;
 
 use crate::store::{Section, Store, StoreError};
+
+/// The value of a marker until a call reports the selection's loss. It is then replaced by the time of that report.
+const UNREPORTED: i64 = 0;
+
+/// The selections that earlier sessions had.
+pub struct Loss {
+    pub actions: BTreeSet<String>,
+    pub reported_ago: Option<Duration>,
+}
 
 /// The stored facts that a requester has selected something, for each selecting action. They outlast the session and the process.
 pub struct Markers<'a> {
@@ -28,32 +40,58 @@ impl<'a> Markers<'a> {
         }
     }
 
-    pub async fn marked(&self) -> Result<BTreeSet<String>, Failure> {
-        let mut marked = BTreeSet::new();
+    /// Returns the selections of earlier sessions.
+    pub async fn loss(&self) -> Result<Loss, Failure> {
+        let mut stored = BTreeMap::new();
         for action in self.actions {
-            if self
+            let marker = self
                 .section
-                .is_marked(&name(action))
+                .get_plain(&name(action))
                 .await
-                .or_else(unavailable)?
-            {
-                marked.insert(action.clone());
-            }
+                .or_else(unavailable)?;
+            stored.extend(marker.map(|it| (action.clone(), it)));
         }
-        Ok(marked)
+        // A report matters only to work that is older than it, and a later selection replaces that work's too.
+        if stored.values().any(|it| *it == UNREPORTED) {
+            stored.retain(|_, it| *it == UNREPORTED);
+        }
+        let reported_at = stored.values().max().filter(|it| **it != UNREPORTED);
+        Ok(Loss {
+            reported_ago: reported_at.map(|at| {
+                Duration::from_millis(now_ms().saturating_sub(*at).try_into().unwrap_or(0))
+            }),
+            actions: stored.into_keys().collect(),
+        })
     }
 
-    pub async fn set(&self, action: &str, is_set: bool) -> Result<(), Failure> {
+    pub async fn set_selected(&self, action: &str) -> Result<(), Failure> {
+        self.set(action, UNREPORTED).await
+    }
+
+    /// Stores that a call has reported the loss of a selection. Work that was requested earlier still relies on it.
+    pub async fn set_reported(&self, action: &str, ago: Duration) -> Result<(), Failure> {
+        self.set(
+            action,
+            now_ms().saturating_sub(ago.as_millis().try_into().unwrap_or(0)),
+        )
+        .await
+    }
+
+    async fn set(&self, action: &str, value: i64) -> Result<(), Failure> {
         let changing = async {
-            let locked = self.section.lock().await?;
-            if is_set {
-                locked.mark(&name(action)).await
-            } else {
-                locked.delete(&name(action)).await
-            }
+            self.section
+                .lock()
+                .await?
+                .put_plain(&name(action), value)
+                .await
         };
         changing.await.or_else(unavailable)
     }
+}
+
+fn now_ms() -> i64 {
+    let elapsed = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default();
+    elapsed.as_millis().try_into().unwrap_or(i64::MAX)
 }
 
 fn name(action: &str) -> String {

@@ -16,6 +16,8 @@ use contracts::{
 use tokio::time::Instant;
 use worker::{Call, Failure, Reply};
 
+use super::selection::Loss;
+
 /// The number of earlier selections that are kept for calls that were requested before they were replaced.
 const HISTORY_MAX: usize = 64;
 
@@ -54,7 +56,7 @@ pub struct SessionState {
     reported_at: Option<Instant>,
     /// The executions whose approvers were asked again because of that loss.
     warned: BTreeSet<String>,
-    /// The actions whose [`Markers`](super::selection::Markers) this process has set.
+    /// The actions whose [`Markers`](super::selection::Markers) were set for this connection.
     pub marked: BTreeSet<String>,
 }
 
@@ -82,17 +84,26 @@ impl SessionState {
         self.lost.is_none()
     }
 
-    pub fn learn_loss(&mut self, lost: BTreeSet<String>) {
+    pub fn learn_loss(&mut self, loss: Loss) {
         if self.needs_markers() {
-            if !lost.is_empty() {
-                self.history.push_back((None, Instant::now()));
+            let now = Instant::now();
+            if !loss.actions.is_empty() {
+                self.reported_at = loss
+                    .reported_ago
+                    .map(|it| now.checked_sub(it).unwrap_or(now));
+                self.history
+                    .push_back((None, self.reported_at.unwrap_or(now)));
             }
-            self.lost = Some(lost);
+            self.lost = Some(loss.actions);
         }
     }
 
-    pub fn reported_losses(&self) -> BTreeSet<String> {
-        self.reported_at.and(self.lost.clone()).unwrap_or_default()
+    /// Returns how long ago a call has reported the loss of a selection, unless another has tried to make it again.
+    pub fn reported_ago(&self, action: &str) -> Option<Duration> {
+        let is_lost = self.lost.as_ref()?.contains(action) && !self.marked.contains(action);
+        self.reported_at
+            .filter(|_at| is_lost)
+            .map(|it| it.elapsed())
     }
 
     /// Fails if the call relies on another session or selection. Otherwise returns whether an earlier call may have changed the
@@ -221,6 +232,7 @@ impl SessionState {
         }
         self.identity = None;
         self.selected_by.clear();
+        self.marked.clear();
         self.warned.clear();
     }
 

@@ -25,7 +25,7 @@ use super::{
     connection::McpConnection,
     endpoint::{Endpoint, Kind},
     open_error::OpenError,
-    selection::Markers,
+    selection::{Loss, Markers},
     session_state::SessionState,
 };
 use crate::{accounts::Account, file::Sessions};
@@ -324,30 +324,33 @@ impl Session {
         action: &str,
     ) -> Result<(), Failure> {
         if self.state().needs_markers() {
-            let lost = if worker::requester().is_some_and(|it| it.is_after_restore) {
-                markers.actions.clone()
+            let loss = if worker::requester().is_some_and(|it| it.is_after_restore) {
+                Loss {
+                    actions: markers.actions.clone(),
+                    reported_ago: None,
+                }
             } else {
-                markers.marked().await?
+                markers.loss().await?
             };
-            self.state().learn_loss(lost);
+            self.state().learn_loss(loss);
         }
         if markers.actions.contains(action) && !self.state().marked.contains(action) {
-            markers.set(action, true).await?;
+            markers.set_selected(action).await?;
             self.state().marked.insert(action.to_owned());
         }
         Ok(())
     }
 
-    /// Deletes the markers of the selections whose loss a call has reported. If that fails, the loss is reported again after a
-    /// restart.
+    /// Stores which losses a call has reported. If that fails, they are reported again after a restart.
     pub async fn settle_loss(&self, markers: &Markers<'_>) {
-        let reported = self.state().reported_losses();
-        for action in reported {
-            self.state().marked.remove(&action);
-            let _ = markers.set(&action, false).await;
-            // Another call may have selected it in the meantime.
-            if !self.state().reported_losses().contains(&action) {
-                let _ = markers.set(&action, true).await;
+        for action in markers.actions {
+            let Some(ago) = self.state().reported_ago(action) else {
+                continue;
+            };
+            let _ = markers.set_reported(action, ago).await;
+            // Another call may have begun to select it in the meantime.
+            if self.state().reported_ago(action).is_none() {
+                let _ = markers.set_selected(action).await;
             }
         }
     }

@@ -93,6 +93,25 @@ async fn a_retry_neither_runs_in_another_selection_nor_hides_a_loss() {
 }
 
 #[tokio::test]
+async fn a_reported_loss_stops_older_work_after_another_restart() {
+    let shop = counter(false, "allow");
+    let mut world = shop.up().await;
+    select(&world, "eu").await;
+    restart(&shop, &mut world).await;
+    let reported = call(&world, "migrate", "42").await;
+    assert_eq!(reported["outcome"], "failed");
+    restart(&shop, &mut world).await;
+
+    let id = execution(&reported);
+    world.ask(&["execution", "retry", id, "--yes"]);
+    expect_end(&world, id, 2, "failed").await;
+    assert_eq!(counts(&shop), "1 ");
+    // The agent knows of the loss, so its later work runs.
+    let steps = [step("a", "list", ""), step("aa", "migrate", "43")];
+    world.watch(&submit(&world, &steps)).exits(0);
+}
+
+#[tokio::test]
 async fn a_compensation_runs_only_in_the_selection_of_its_step() {
     for (second, expected) in [("us", "1 2 3 4 "), ("eu", "1 2 3 4 5 ")] {
         let shop = counter(false, "allow");
