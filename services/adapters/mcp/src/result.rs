@@ -476,7 +476,7 @@ fn describe_failure(output: &GetOutput) -> String {
         lines.push(describe_state(output));
     } else if findings.is_empty() {
         lines.push(describe_state(output));
-        lines.extend(is_partial(output).then(|| partial_advice(output).to_owned()));
+        lines.extend(partial_advice(output).map(str::to_owned));
     } else {
         lines.push("Nothing was executed because of these errors:".to_owned());
         // Strip the step prefix from paths, because the caller of a single tool is not aware of steps.

@@ -527,7 +527,9 @@ fn scheduled_at(run: &Occurrence) -> Option<i64> {
 }
 
 fn wait_mask(record: &ExecutionRecord) -> i64 {
-    let outcome_unknown = record.may_have_been_done.is_some();
+    // Only a retry lets an operator resolve unchecked steps.
+    let outcome_unknown = record.may_have_been_done.is_some()
+        || (record.unchecked.is_some() && record.may_retry == Some(true));
     wait_bits(record.waiting_for.iter().flatten())
         | if outcome_unknown {
             OUTCOME_UNKNOWN_BIT

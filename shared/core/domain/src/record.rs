@@ -35,7 +35,7 @@ use contracts::{
 };
 
 pub use self::review::{approval, open_approvals};
-use crate::execution::{Execution, ExecutionState, Stage, Step, Stop, intake, running};
+use crate::execution::{Execution, ExecutionState, Stage, Step, Stop, intake, running, steps};
 
 /// The failure code of an execution with a corrupt history.
 pub const CORRUPT: &str = "AGGREGATE_CORRUPT";
@@ -125,6 +125,7 @@ pub fn record(known: &ExecutionState) -> ExecutionRecord {
                 .collect();
             (!steps.is_empty()).then_some(steps)
         },
+        unchecked: Some(Vec::from_iter(steps::unchecked_steps(known))).filter(|it| !it.is_empty()),
         intent_id: Some(intent.intent_id),
         plan_id: compiled.map(|compiled| compiled.plan_id),
         run_id: known.run_id(),
@@ -249,7 +250,7 @@ fn failure(known: &ExecutionState) -> Option<Failure> {
                     rollback::describe_failed_compensation(known),
                     Some(stop.message.clone()),
                     describe_late_successes(known),
-                    describe_unrecorded_calls(known, stop),
+                    describe_unrecorded_calls(known),
                 ];
                 Some(parts.into_iter().flatten().collect::<Vec<_>>().join("; "))
             },
@@ -301,15 +302,9 @@ fn may_have_unrecorded_calls(known: &ExecutionState) -> bool {
     known.is_under_review && known.steps().is_none_or(has_unfinished_batch)
 }
 
-fn describe_unrecorded_calls(known: &ExecutionState, stop: &Stop) -> Option<String> {
-    // After a step's failure, the later ones get their unknown outcomes only when the run resumes.
-    let has_unchecked_steps = || {
-        let mut steps = known.steps().into_iter().flat_map(BTreeMap::values);
-        known.is_under_review && steps.any(|it| it.compensates.is_none() && it.is_before_start())
-    };
-    (may_have_unrecorded_calls(known)
-        || (stop.code == FailureCode::StepFailed && has_unchecked_steps()))
-    .then(|| contracts::wording::CANCELLED_BY_RESTORE.to_owned())
+fn describe_unrecorded_calls(known: &ExecutionState) -> Option<String> {
+    (may_have_unrecorded_calls(known) || !steps::unchecked_steps(known).is_empty())
+        .then(|| contracts::wording::CANCELLED_BY_RESTORE.to_owned())
 }
 
 /// Returns the holds that block steps. None are reported while the run is paused.

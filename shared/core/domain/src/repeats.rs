@@ -15,7 +15,9 @@ use contracts::{
     event::Event,
     events::{
         RULES_VERSION,
-        executor::{EffectOutcome, FailureCode, GuardedCall, RepeatsUpdated, StepFailed},
+        executor::{
+            EffectOutcome, ExecutionFailed, FailureCode, GuardedCall, RepeatsUpdated, StepFailed,
+        },
     },
     facts::facts_digest,
     ids::{ExecutionId, Fingerprint, StepId},
@@ -202,7 +204,7 @@ fn items(known: &ExecutionState) -> impl Iterator<Item = StepId> {
     })
 }
 
-fn steps_and_items(known: &ExecutionState) -> BTreeSet<StepId> {
+pub(crate) fn steps_and_items(known: &ExecutionState) -> BTreeSet<StepId> {
     let steps = known.steps().into_iter().flat_map(BTreeMap::keys);
     steps.cloned().chain(items(known)).collect()
 }
@@ -219,7 +221,7 @@ pub fn steps_before(known: &ExecutionState, event: &Event) -> Vec<(StepId, Role)
         }
         Event::ExecutionFailed(failure) => steps_and_items(known)
             .into_iter()
-            .filter_map(|id| role_in_failure(known, &id, failure.error_code).map(|it| (id, it)))
+            .filter_map(|id| role_in_failure(known, &id, failure).map(|it| (id, it)))
             .collect(),
         _ => Vec::new(),
     };
@@ -234,26 +236,19 @@ fn leaves_unknown(known: &ExecutionState, failure: &StepFailed) -> bool {
 }
 
 /// An agent that submits a failed plan again would repeat its completed steps. A schedule repeats them on purpose.
-fn role_in_failure(known: &ExecutionState, id: &StepId, code: FailureCode) -> Option<Role> {
+fn role_in_failure(known: &ExecutionState, id: &StepId, failure: &ExecutionFailed) -> Option<Role> {
     match known.step(id).filter(|it| it.output().is_some()) {
         Some(step) => (!step.compensated && known.intent.schedule.is_none()).then_some(Role::Guard),
-        None if is_unchecked(known, id) => Some(Role::Guard),
-        None => code.may_retry().then_some(Role::Retryable),
+        None if steps::is_unchecked(known, id, failure.restored_at) => Some(Role::Guard),
+        None => failure.error_code.may_retry().then_some(Role::Retryable),
     }
 }
 
 /// Returns the steps that may have run between a backup and its restore, including the items that have no step yet.
 pub fn restored_steps(known: &ExecutionState, catalogue: &Catalogue) -> BTreeSet<StepId> {
-    let steps = steps::possibly_run_steps(known, catalogue).into_iter();
-    let mut restored: BTreeSet<_> = steps.cloned().collect();
-    if !known.is_finished()
-        && catalogue
-            .restores()
-            .uncertain_until(&known.workspace)
-            .is_some()
-    {
-        restored.extend(items(known).filter(|it| known.step(it).is_none()));
-    }
+    let restored_at = steps::uncertain_until(known, catalogue).filter(|_at| !known.is_finished());
+    let mut restored = steps_and_items(known);
+    restored.retain(|id| steps::is_unchecked(known, id, restored_at));
     restored
 }
 
@@ -310,16 +305,20 @@ pub fn obstacle(call: &GuardedCall, execution: &Execution) -> Option<RepeatedCal
         // A cancelled call that may have happened is reported as unknown.
         Some(known) => identical::outcome(known, &call.step_id)
             .filter(|it| *it != RepeatedOutcome::Cancelled)
-            .or_else(|| is_unchecked(known, &call.step_id).then_some(RepeatedOutcome::Unknown))?,
+            .or_else(|| unreached_outcome(known, &call.step_id))?,
         None => RepeatedOutcome::Unknown,
     };
     Some(RepeatedCall::new(call.execution_id, outcome))
 }
 
-/// Returns whether a restored execution has not reached this step, so that nobody has checked whether it ran.
-fn is_unchecked(known: &ExecutionState, id: &StepId) -> bool {
-    let is_untouched = |it: &Step| it.is_before_start() && it.last_unknown_at.is_none();
-    known.is_under_review && known.step(id).is_none_or(is_untouched)
+/// Returns the outcome of a guarded step that its execution has not reached, as after a restore.
+fn unreached_outcome(known: &ExecutionState, id: &StepId) -> Option<RepeatedOutcome> {
+    if known.is_finished() {
+        steps::is_unchecked(known, id, known.restored_at).then_some(RepeatedOutcome::Unknown)
+    } else {
+        let is_unreached = known.step(id).is_none_or(Step::is_before_start);
+        is_unreached.then_some(RepeatedOutcome::Pending)
+    }
 }
 
 /// Returns the successor as an obstacle to a retry, unless it certainly has no lasting effect.

@@ -17,7 +17,7 @@ use contracts::{
     time::Timestamp,
     wording::{count, sanitize_text},
 };
-use domain::execution::{Block, Step, steps};
+use domain::execution::{Block, Step};
 
 use crate::{
     Sources, confirmation,
@@ -366,8 +366,12 @@ fn stopped(sources: Sources<'_>, step: &StepSummary) -> Described {
     if code.is_some() {
         return Described::new(Outcome::Failed, "Failed", failure::explain(sources, step));
     }
-    if sources.state.is_under_review
-        && steps::is_possibly_run(sources.state, &step.id, sources.catalogue)
+    if sources
+        .record
+        .unchecked
+        .iter()
+        .flatten()
+        .any(|it| *it == step.id)
     {
         let reasons = Reasons::quoting(sources, failure::RESTORED, None);
         return Described::new(Outcome::Unknown, "Outcome unknown", reasons);

@@ -1817,6 +1817,11 @@ export interface ExecutionRecord {
     taskId?: string;
     text?: string;
     /**
+     * The steps that a failed run did not reach, and that may have run between a backup and its restore. A retry gives
+     * them unknown outcomes, which an operator can resolve.
+     */
+    unchecked?: string[];
+    /**
      * The compensation steps that a retry runs again. Present if the execution failed and its rollback is incomplete.
      */
     unfinishedCompensations?: string[];

@@ -27,8 +27,13 @@ const RESTORED: &str = "Do NOT submit this plan again, or its missing steps: the
 const INCOMPLETE_ROLLBACK: &str = "The rollback is INCOMPLETE. Do NOT submit this plan again: tell the user that an \
  operator must finish the rollback first.";
 
-/// Returns what an agent should do about a plan that failed after completing some steps.
-pub(super) fn partial_advice(output: &GetOutput) -> &'static str {
+/// Returns what an agent should do about a plan that failed after some of its steps took effect, or may have.
+pub(super) fn partial_advice(output: &GetOutput) -> Option<&'static str> {
+    (is_partial(output) || output.execution.unchecked.is_some())
+        .then(|| resubmission_advice(output))
+}
+
+fn resubmission_advice(output: &GetOutput) -> &'static str {
     let code = output.execution.failure.as_ref().map(|it| it.code.as_str());
     let is_stopped = [FailureCode::ApprovalRejected, FailureCode::Cancelled]
         .iter()
@@ -37,6 +42,7 @@ pub(super) fn partial_advice(output: &GetOutput) -> &'static str {
         Some(_) => INCOMPLETE_ROLLBACK,
         None if is_stopped => STOPPED,
         None if is_outcome_unknown(output) => UNRESOLVED,
+        None if output.execution.unchecked.is_some() => RESTORED,
         None if output.execution.failure.as_ref().is_some_and(is_by_restore) => RESTORED,
         None => PARTIAL,
     }
@@ -75,10 +81,13 @@ pub(super) fn summary(output: &GetOutput) -> Value {
     // run every step again.
     let mut explanation = output.explanation.clone();
     for it in explanation.iter_mut().flatten() {
-        if (it.kind == Standing::Failed && is_partial(output))
-            || (it.kind == Standing::Completed && has_continued)
-        {
-            it.next = Some(partial_advice(output).to_owned());
+        let advice = if it.kind == Standing::Failed {
+            partial_advice(output)
+        } else {
+            (it.kind == Standing::Completed && has_continued).then(|| resubmission_advice(output))
+        };
+        if let Some(advice) = advice {
+            it.next = Some(advice.to_owned());
         }
     }
     json!({

@@ -359,6 +359,9 @@ payload! {
         /// The step that caused the failure.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         step_id: Option<StepId>,
+        /// The time of a restore, if the execution may have continued without a record between the backup and that time.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        restored_at: Option<Timestamp>,
         /// The log position of the catalog that the decision used. Present only if the catalog caused the failure.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         catalogue: Option<u64>,

@@ -336,6 +336,7 @@ pub fn runs(event: EventName) -> Value {
             "errorCode": "SKILL_UNAVAILABLE",
             "errorMessage": "skill `acme.refunds` is not available any more",
             "problem": { "attempts": 3 },
+        "restoredAt": AT,
         }))),
         other => unreachable!("`{other}` is not a run event"),
     }

@@ -105,6 +105,7 @@ fn apply_first(recorded: &RecordedEvent) -> Execution {
         is_cancelled_by_other: false,
         is_cancelled_by_restore: false,
         is_under_review: false,
+        restored_at: None,
         stopping_since: None,
         rules: Rules::NEWEST,
     }))
@@ -508,6 +509,11 @@ fn failed(known: &mut ExecutionState, event: &ExecutionFailed) -> FoldResult {
         for step in run.iter_mut().flat_map(|run| run.steps.values_mut()) {
             step.release_unused_budgets();
         }
+    }
+    known.restored_at = event.restored_at;
+    if Rules::recorded(event.rules).doubt_stopped_steps() {
+        // Otherwise, an operator has stated that nothing ran after the backup.
+        known.is_under_review &= event.restored_at.is_some();
     }
     known.stage = Stage::Failed {
         stop,

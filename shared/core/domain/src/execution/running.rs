@@ -311,6 +311,7 @@ fn failed(
         error_message: Some(stop.message.clone()),
         problem: None,
         step_id: stop.step.clone(),
+        restored_at: steps::uncertain_until(known, context.catalogue),
         catalogue: read.map(|_| context.catalogue.sequence()),
         facts_digest: read.map(CatalogueReadSet::digest),
         rules: RULES_VERSION,

@@ -85,6 +85,8 @@ pub struct ExecutionState {
     pub is_cancelled_by_restore: bool,
     /// Whether a restore found the execution unfinished, and left it for an operator to review.
     pub is_under_review: bool,
+    /// The restore before which the last failed run may have continued without a record.
+    pub restored_at: Option<Timestamp>,
     /// When [`Self::stop`] was set.
     pub stopping_since: Option<Timestamp>,
     /// The rules for the next decision: the newest, unless replay is re-deriving an older decision.

@@ -56,7 +56,7 @@ pub use self::{
     outdated::is_outdated,
     permission::Authorizer,
     queueing::needs_backup,
-    restored::{describe_restored, is_possibly_run, possibly_run_steps},
+    restored::{describe_restored, is_unchecked, uncertain_until, unchecked_steps},
     waiting::{awaits_signal, is_wait_only, needs_no_call, wait_ends_at},
 };
 use self::{

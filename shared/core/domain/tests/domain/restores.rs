@@ -211,6 +211,7 @@ fn a_cancellation_reports_that_a_restored_execution_without_a_run_may_have_run()
             };
             let comment = intake::comment(world.execution(), "restored", &restore, at(0));
             world.store_all(comment.unwrap());
+            world = world.reviewed_at(HOUR);
         }
         let failure = world
             .when_cancelled()

@@ -2010,6 +2010,9 @@ class ExecutionRecord(TypedDict):
     # The task that the execution belongs to.
     taskId: NotRequired[str]
     text: NotRequired[str]
+    # The steps that a failed run did not reach, and that may have run between a backup and its restore. A retry gives
+    # them unknown outcomes, which an operator can resolve.
+    unchecked: NotRequired[list[str]]
     # The compensation steps that a retry runs again. Present if the execution failed and its rollback is incomplete.
     unfinishedCompensations: NotRequired[list[str]]
     updatedAt: str

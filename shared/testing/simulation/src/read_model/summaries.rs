@@ -57,7 +57,8 @@ fn check_history(events: &[RecordedEvent], catalogue: &Catalogue) -> Result<(), 
     let summaries = summaries.ok_or("is missing")?;
     let whole = &summaries.execution;
     let is_unknown = whole.outcome == Outcome::Unknown;
-    if is_unknown != record.may_have_been_done.is_some() {
+    let may_be_unknown = record.may_have_been_done.is_some() || record.unchecked.is_some();
+    if (is_unknown && !may_be_unknown) || (!is_unknown && record.may_have_been_done.is_some()) {
         return Err(format!("disagrees about an unknown outcome: {whole:?}"));
     }
     let is_stopped = matches!(

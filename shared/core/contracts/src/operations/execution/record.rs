@@ -32,6 +32,9 @@ message! {
         /// The steps with an unknown outcome. A step is listed until an attempt succeeds or its outcome is
         /// reported.
         may_have_been_done: Vec<StepId>,
+        /// The steps that a failed run did not reach, and that may have run between a backup and its restore. A retry gives them
+        /// unknown outcomes, which an operator can resolve.
+        unchecked: Vec<StepId>,
         intent_id: IntentId,
         plan_id: PlanId,
         run_id: RunId,

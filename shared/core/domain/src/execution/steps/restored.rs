@@ -30,6 +30,7 @@ use crate::{
         state::{ExecutionState, Run},
         step::Step,
     },
+    repeats,
 };
 
 /// Returns whether a step that is about to start must get an unknown outcome instead of a call.
@@ -40,28 +41,59 @@ pub(super) fn may_have_run(
     catalogue: &Catalogue,
 ) -> bool {
     let restored_at = catalogue.restores().uncertain_until(&known.workspace);
-    restored_at.is_some_and(|at| may_have_run_before(at, known, run, (step, state)))
+    restored_at.is_some_and(|at| needs_check(at, known, run, (step, state)))
 }
 
-/// Returns the steps of an unfinished run that will get such an outcome.
-pub fn possibly_run_steps<'a>(known: &'a ExecutionState, catalogue: &Catalogue) -> Vec<&'a StepId> {
-    let Some(run) = known.run().filter(|_run| !known.is_finished()) else {
-        return Vec::new();
-    };
-    let steps = run.steps_with_state().filter(|&(step, state)| {
-        state.is_before_start() && may_have_run(known, run, (step, state), catalogue)
-    });
-    steps.map(|(step, _)| &step.id).collect()
+/// Returns the time of the restore before which an unfinished execution may have continued without a record.
+pub fn uncertain_until(known: &ExecutionState, catalogue: &Catalogue) -> Option<Timestamp> {
+    let restores = catalogue.restores();
+    let restored_at = if known.is_cancelled_by_restore {
+        restores.epoch()
+    } else {
+        restores.uncertain_until(&known.workspace)
+    }?;
+    let was_stopped_before =
+        !known.is_cancelled_by_restore && known.stopping_since.is_some_and(|it| it < restored_at);
+    (known.rules.doubt_stopped_steps() && due_at(known) < restored_at && !was_stopped_before)
+        .then_some(restored_at)
 }
 
-/// Returns whether a step has not started according to the log, but may have after the backup.
-pub fn is_possibly_run(known: &ExecutionState, id: &StepId, catalogue: &Catalogue) -> bool {
-    let found = || {
-        let run = known.run()?;
-        let step = (run.evaluated.compiled.plan.step(id)?, run.steps.get(id)?);
-        Some(step.1.is_before_start() && may_have_run(known, run, step, catalogue))
+/// Returns whether a step or item has not started according to the log, but may have before the restore.
+pub fn is_unchecked(known: &ExecutionState, id: &StepId, restored_at: Option<Timestamp>) -> bool {
+    restored_at.is_some_and(|at| unchecked_step(known, id, at).is_some())
+}
+
+/// Returns the unchecked steps of a failed execution that are unsafe to repeat. A batch stands for the items that have no step.
+pub fn unchecked_steps(known: &ExecutionState) -> BTreeSet<StepId> {
+    let Some((run, at)) = known
+        .run()
+        .zip(known.restored_at)
+        .filter(|_run| known.is_finished())
+    else {
+        return BTreeSet::new();
     };
-    found() == Some(true)
+    repeats::steps_and_items(known)
+        .iter()
+        .filter_map(|id| unchecked_step(known, id, at))
+        .filter(|it| run.repeat_needs_confirmation(it, known.rules))
+        .map(|it| it.id.clone())
+        .collect()
+}
+
+/// Returns an unchecked step, or the batch of an unchecked item that has no step yet.
+fn unchecked_step<'a>(
+    known: &'a ExecutionState,
+    id: &StepId,
+    restored_at: Timestamp,
+) -> Option<&'a PlanStep> {
+    let run = known.run()?;
+    let id = match known.step(id) {
+        Some(state) => state.is_before_start().then(|| id.clone())?,
+        None => known.item_ref(id)?.batch,
+    };
+    let step = run.evaluated.compiled.plan.step(&id)?;
+    let is_possible = may_have_run_before(restored_at, known, run, (step, run.steps.get(&id)?));
+    (is_possible && step.undoes.is_none()).then_some(step)
 }
 
 /// Returns the failure of the first such step that a stop keeps from starting. Before the stop has begun, that is a step
@@ -72,17 +104,9 @@ pub(in crate::execution) fn doubt_stopped_step(
     code: FailureCode,
     context: &Context<'_>,
 ) -> Option<Event> {
-    let restores = context.catalogue.restores();
-    let restored_at = if known.is_cancelled_by_restore {
-        restores.epoch()
-    } else {
-        restores.uncertain_until(&known.workspace)
-    }?;
+    let restored_at = uncertain_until(known, context.catalogue)?;
     // After a step's failure, the others are checked when the run resumes.
-    let is_exempt = matches!(code, FailureCode::StepFailed | FailureCode::HistoryFull);
-    let was_stopped_before =
-        !known.is_cancelled_by_restore && known.stopping_since.is_some_and(|it| it < restored_at);
-    if is_exempt || was_stopped_before || !known.rules.doubt_stopped_steps() {
+    if matches!(code, FailureCode::StepFailed | FailureCode::HistoryFull) {
         return None;
     }
     let (step, state) = run.steps_with_state().find(|&(step, state)| {
@@ -90,7 +114,7 @@ pub(in crate::execution) fn doubt_stopped_step(
             && step.undoes.is_none()
             && step.batch.is_none()
             && (known.stop.is_some() || is_ready(run, step))
-            && may_have_run_before(restored_at, known, run, (step, state))
+            && needs_check(restored_at, known, run, (step, state))
     })?;
     let failure = StepFailed {
         execution_id: known.id,
@@ -120,6 +144,16 @@ pub fn describe_restored(execution: ExecutionId, step: &StepId) -> String {
     )
 }
 
+fn needs_check(
+    restored_at: Timestamp,
+    known: &ExecutionState,
+    run: &Run,
+    (step, state): (&PlanStep, &Step),
+) -> bool {
+    run.repeat_needs_confirmation(step, known.rules)
+        && may_have_run_before(restored_at, known, run, (step, state))
+}
+
 fn may_have_run_before(
     restored_at: Timestamp,
     known: &ExecutionState,
@@ -127,17 +161,18 @@ fn may_have_run_before(
     (step, state): (&PlanStep, &Step),
 ) -> bool {
     // A caller that asks to run its own step knows that it has not done so.
-    if needs_no_call(step) || !run.repeat_needs_confirmation(step, known.rules) {
-        return false;
-    }
-    let intent = &known.intent;
-    let due_at = intent
-        .schedule
-        .as_ref()
-        .map_or(intent.received_at, |it| it.at);
-    due_at < restored_at
+    !needs_no_call(step)
+        && due_at(known) < restored_at
         && !was_checked(state, restored_at)
         && !was_unreachable(known, run, step, restored_at)
+}
+
+fn due_at(known: &ExecutionState) -> Timestamp {
+    let intent = &known.intent;
+    intent
+        .schedule
+        .as_ref()
+        .map_or(intent.received_at, |it| it.at)
 }
 
 /// Returns whether a step has had an unknown outcome since the restore. Only an operator can have continued it.

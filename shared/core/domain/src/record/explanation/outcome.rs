@@ -267,8 +267,20 @@ fn resubmit_advice(record: &ExecutionRecord) -> &'static str {
     }
 }
 
-fn retry_advice(step: Option<&StepSummary>, is_batch: bool) -> &'static str {
-    if is_batch {
+fn lacks_skill(record: &ExecutionRecord) -> bool {
+    let code = record.failure.as_ref().map(|it| it.code.as_str());
+    code == Some(FailureCode::SkillUnavailable.as_str())
+}
+
+fn retry_advice(
+    record: &ExecutionRecord,
+    step: Option<&StepSummary>,
+    is_batch: bool,
+) -> &'static str {
+    if record.unchecked.is_some() {
+        "Fix the cause, then retry the execution. Its remaining steps may have run before the restore, so the retry stops at \
+         each one until you resolve it."
+    } else if is_batch {
         "Fix the cause, then retry the execution. Only the failed and remaining items run. To give up on a failed item, drop it when you retry."
     } else if step.is_some_and(|it| it.uses.key.as_str() == compiler::skills::builtins::FAIL_SKILL)
     {
@@ -336,9 +348,16 @@ fn explain_failed(record: &ExecutionRecord, failed: Explained) -> Explained {
                 OperationName::ExecutionRetry,
             ],
         ),
+        Some(true) if lacks_skill(record) => with_next_action(
+            failed,
+            "A retry needs the same version of the tool, so undo its change or removal first. Otherwise, submit only the \
+             remaining work.",
+            [OperationName::ExecutionRetry, OperationName::IntentSubmit],
+        ),
         Some(true) => with_next_action(
             failed,
             retry_advice(
+                record,
                 step,
                 is_batch && step.is_some_and(|it| it.status != StepStatus::Completed),
             ),

@@ -339,7 +339,7 @@ pub fn sample(name: EventName, world: &World) -> Event {
             rules,
         }
         .into(),
-        _ => unreachable!("`{name}` belongs to an execution"),
+        _ => unreachable!("`{name}` has no sample"),
     }
 }
 

@@ -20,6 +20,10 @@ use super::{
 };
 
 /// Returns an event of this type that matches the state as closely as possible.
+#[expect(
+    clippy::wildcard_enum_match_arm,
+    reason = "the other samples reject an event that has none"
+)]
 pub fn sample(name: EventName, world: &World) -> Event {
     let state = world.state.valid_state();
     let execution_id = execution_id();
@@ -569,50 +573,12 @@ pub fn sample(name: EventName, world: &World) -> Event {
             error_message: None,
             problem: None,
             step_id: None,
+            restored_at: None,
             catalogue: None,
             facts_digest: None,
             rules,
         }
         .into(),
-        EventName::SkillInstallRequested
-        | EventName::SkillDisabled
-        | EventName::PolicyActivationRequested
-        | EventName::NoticesSet
-        | EventName::ErasureRecorded
-        | EventName::ErasureCompleted
-        | EventName::ErasureRequested
-        | EventName::ErasureCancelled
-        | EventName::BackupWaitSet
-        | EventName::RetentionChanged
-        | EventName::WorkspaceCreated
-        | EventName::NoticeTestRequested
-        | EventName::NoticesReported
-        | EventName::HoldPlaced
-        | EventName::HoldLifted
-        | EventName::ScheduleCreated
-        | EventName::ScheduleDisabled
-        | EventName::PrincipalAdded
-        | EventName::PrincipalChanged
-        | EventName::PrincipalTokensChanged
-        | EventName::PrincipalRevoked
-        | EventName::ConnectionChanged
-        | EventName::TaskOpened
-        | EventName::TaskContinued
-        | EventName::SubtaskOpened
-        | EventName::TaskDeclared
-        | EventName::TaskApprovalRevoked
-        | EventName::TaskClosed
-        | EventName::TaskCallRecorded
-        | EventName::TaskValuesAttempted
-        | EventName::TaskResultRecorded
-        | EventName::RepeatsUpdated
-        | EventName::SlotsUpdated
-        | EventName::IncidentResolved
-        | EventName::SkillInstalled
-        | EventName::SkillRejected
-        | EventName::PolicyActivated
-        | EventName::PolicyRefused
-        | EventName::BudgetUpdated
-        | EventName::IncidentRaised => super::other_samples::sample(name, world),
+        _ => super::other_samples::sample(name, world),
     }
 }

@@ -69,7 +69,7 @@ async fn the_next_ask_rule_names_the_approvers_of_a_repetition() {
     world.replays_without_differences();
 }
 
-async fn agent(world: &World) -> Agent {
+pub async fn agent(world: &World) -> Agent {
     let url = format!("{}/mcp?wait=0", world.context_field("/url"));
     Agent::connect(url, world.context_field("/identities/submitter/token")).await
 }

@@ -12,7 +12,10 @@ use axum::{Router, extract::Request, http::StatusCode, routing::any};
 use serde_json::{Value, json};
 use testkit::time::{poll, poll_within};
 
-use super::{Shop, call, repeats::execution};
+use super::{
+    Shop, call,
+    repeats::{agent, execution},
+};
 use crate::{cli::assert_contains, mock::ThreadServer, people::users::as_user, world::World};
 
 const ALLOW: &str = "rules: [{ allow: [shop/order, shop/drop] }]";
@@ -22,7 +25,8 @@ struct ClosedShop {
     world: World,
     is_open: Arc<AtomicBool>,
     accepted: Arc<Mutex<Vec<String>>>,
-    _servers: (Shop, ThreadServer),
+    project: Shop,
+    _api: ThreadServer,
 }
 
 impl ClosedShop {
@@ -48,7 +52,8 @@ impl ClosedShop {
             world: shop.up().await,
             is_open,
             accepted,
-            _servers: (shop, api),
+            project: shop,
+            _api: api,
         }
     }
 
@@ -269,4 +274,108 @@ async fn a_schedule_repeats_the_completed_calls_of_its_failed_run() {
 
     assert_eq!(call(world, "order", "a").await["outcome"], "done");
     world.replays_without_differences();
+}
+
+#[tokio::test]
+async fn every_view_agrees_whether_the_unreached_steps_of_a_restored_plan_may_have_run() {
+    for is_unchecked in [true, false] {
+        let mut shop = ClosedShop::start(ALLOW).await;
+        let read = json!({ "id": "read", "uses": "shop/list", "with": { "note": "late" } });
+        let mut last = order("last", &json!("a"));
+        last["after"] = json!(["read"]);
+        shop.world.ask(&["hold", "place", "--skill", "shop"]);
+        let draft = json!({ "steps": [read, last] }).to_string();
+        let id = shop.world.submit(&["Order", "--draft", &draft]);
+        shop.world.wait_until(&id, "execution.held").await;
+        shop.project.replace_by_restore(&mut shop.world).await;
+        let world = &shop.world;
+        if !is_unchecked {
+            world.ask(&["hold", "lift", "--restore", "--go-on", "--yes"]);
+        }
+        world.ask(&["hold", "lift", "--skill", "shop"]);
+        world.watch(&id).exits(1);
+
+        let listed = |filter: &[&str]| {
+            world
+                .ask(&[&["execution", "list"], filter].concat())
+                .to_string()
+                .contains(&id)
+        };
+        poll("the failure is listed", async || {
+            listed(&["--status", "failed"])
+        })
+        .await;
+        let reply = agent(world)
+            .await
+            .call("get_execution", json!({ "executionId": id }))
+            .await
+            .to_string();
+        let views = [
+            listed(&["--outcome-unknown"]),
+            world.type_in(&["log", &id]).out.contains("Outcome unknown"),
+            world
+                .type_in(&["execution", "explain", &id])
+                .out
+                .contains("may have run"),
+            reply.contains("they may have run before a restore"),
+            call(world, "order", "a").await["outcome"] == "waiting",
+        ];
+        assert_eq!(views, [is_unchecked; 5], "{reply}");
+        if is_unchecked {
+            shop.open();
+            world.ask(&["execution", "retry", &id, "--yes"]);
+            poll("the step can be resolved", async || {
+                let resolve = [
+                    "execution",
+                    "resolve",
+                    &id,
+                    "last",
+                    "--done",
+                    "--output",
+                    "{}",
+                    "--reason",
+                    "it was ordered",
+                ];
+                world.type_in(&resolve).code == 0
+            })
+            .await;
+            poll("it is no longer listed", async || {
+                !listed(&["--outcome-unknown"])
+            })
+            .await;
+            assert_eq!(shop.accepted(), ["late"]);
+        }
+        world.replays_without_differences();
+    }
+}
+
+#[tokio::test]
+async fn an_approved_repetition_keeps_its_share_of_a_budget_and_obeys_a_revocation() {
+    for is_revoked in [true, false] {
+        let budget = "\nbudgets:\n  orders: { tools: shop/order, limit: 3 per month }";
+        let shop = ClosedShop::start(&format!("{ALLOW}{budget}")).await;
+        let world = &shop.world;
+        let failed = shop.fail("late").await;
+        shop.open();
+        assert_eq!(call(world, "order", "late").await["outcome"], "done");
+        world.ask(&["execution", "retry", &failed]);
+        assert_contains(&shop.request(&failed).await, "already took effect");
+
+        if is_revoked {
+            world.ask(&["user", "revoke", "desktop-agent"]);
+        } else {
+            // The failed call was sent, so it keeps its share.
+            assert_eq!(call(world, "order", "a").await["outcome"], "done");
+            assert_eq!(call(world, "order", "b").await["outcome"], "denied");
+        }
+        world.ask(&["approve", &failed, "--yes"]);
+        if is_revoked {
+            world.wait_until(&failed, "execution.held").await;
+            assert_eq!(shop.accepted(), ["late"]);
+        } else {
+            shop.settled(&failed, "done").await;
+            assert_eq!(shop.accepted(), ["late", "a", "late"]);
+        }
+        world.replays_without_differences();
+    }
 }
