@@ -86,11 +86,15 @@ def completed_in_failed_batch(table: Table) -> list[Call]:
     calls = [it for it in table.prepare(case) if not table.routes[it.route].runs_tool]
     items = [{"path": it} for it in (*(it.request.path for it in calls), table.new_path("data/broken"))]
     batch = Request("ann", "", "send").intent({"$item": "/path"}, forEach=items, maxItems=len(items), maxParallel=1)
-    submitted = table.site.api("intent.submit", {"workspaceId": WORKSPACE} | batch, "ann")
-    failed = Call("batch", case, Request("ann", ""), execution=submitted["executionId"])
-    table.site.api("execution.get", {"executionId": failed.execution, "atLeast": submitted["position"]})
-    until(partial(table.step, failed, ("failed",)), "the batch to fail")
+    run_intent(table, case, batch, "failed")
     return calls
+
+
+def run_intent(table: Table, case: Case, intent: Json, status: str) -> None:
+    submitted = table.site.api("intent.submit", {"workspaceId": WORKSPACE} | intent, case.person)
+    call = Call("http", case, Request(case.person, ""), execution=submitted["executionId"])
+    table.site.api("execution.get", {"executionId": call.execution, "atLeast": submitted["position"]})
+    until(partial(table.step, call, (status,)), f"{intent['text']} to have the status {status}")
 
 
 def runs_only_with_a_person(table: Table, call: Call, runs: int) -> None:
@@ -103,6 +107,24 @@ def runs_only_with_a_person(table: Table, call: Call, runs: int) -> None:
 
 
 def runs_as_approved(table: Table) -> None:
+    runs_in_its_session(table)
+    runs_in_its_selection(table)
+
+
+def runs_in_its_selection(table: Table) -> None:
+    """Another call selects an archive before the vote."""
+    prepared = table.prepare(Case("bob", "data/reports", "assist"))
+    calls = [it for it in prepared if not table.routes[it.route].runs_tool]
+    table.send(calls)
+    draft = {"steps": [{"id": "call", "uses": "office/use_archive", "with": {"name": "old"}}]}
+    run_intent(table, Case("bob", "", "autonomous"), {"text": "Select the archive", "draft": draft}, "completed")
+    for call in calls:
+        table.vote(call)
+        until(partial(next_request, table, call), f"{call} to be decided")
+        table.compare(call, "whether it ran in another selection", table.has_run(call), False)
+
+
+def runs_in_its_session(table: Table) -> None:
     """A server loses its session before the vote. A caller that runs the tool itself changes the path after it."""
     site = table.site
     draft = {"steps": [{"id": "call", "uses": "office/process"}]}

@@ -32,7 +32,7 @@ RULES: list[Json] = [
     {"allow": TOOLS, "user": "ann", "when": under("./data/drafts")},
     {"ask": TOOLS},
     {"ask": SENDS, "user": "bob"},
-    {"allow": [*SENDS, *TAGS, "office/process"]},
+    {"allow": [*SENDS, *TAGS, "office/process", "office/use_archive"]},
 ]
 
 

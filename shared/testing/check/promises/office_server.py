@@ -18,9 +18,15 @@ def process() -> str:
     return "done"
 
 
+def use_archive(name: str) -> str:
+    """Selects the archive for later calls."""
+    return name
+
+
 server = MCPServer("office")
 server.add_tool(save, annotations=hints(destructive=True))
 server.add_tool(send, annotations=hints(open_world=True))
 server.add_tool(tag, annotations=hints())
 server.add_tool(process, annotations=hints())
+server.add_tool(use_archive, annotations=hints())
 server.run()
