@@ -140,6 +140,12 @@ impl<'a> Sources<'a> {
         self.record.steps.iter().flatten()
     }
 
+    /// Returns whether a step that its failed run did not reach may have run before a restore.
+    fn is_unchecked(self, step: &StepSummary) -> bool {
+        let mut unchecked = self.record.unchecked.iter().flatten();
+        unchecked.any(|it| *it == step.id)
+    }
+
     fn masked(self, text: &str) -> String {
         let mut text = text.to_owned();
         self.secrets.mask_text(&mut text);

@@ -31,6 +31,9 @@ const NOUNS: [(&str, &str); 3] = [
     (" step", " call"),
 ];
 
+const CHECK_UNREACHED: &str = "Check in the tool's own system whether the call took effect before the restore. Sending it \
+                               again first could do it twice.";
+
 pub fn for_call(
     sources: Sources<'_>,
     (step, outcome): (&StepSummary, Outcome),
@@ -43,6 +46,13 @@ pub fn for_call(
     let of_kind = |kinds: &[Standing]| explanations.iter().find(|it| kinds.contains(&it.kind));
     let explained = match outcome {
         Outcome::Held => of_kind(&[Standing::Held, Standing::Paused]),
+        // Such a step has no failure that an operator could resolve.
+        Outcome::Unknown if sources.is_unchecked(step) && step.may_have_been_done.is_none() => {
+            return Some(NextAction {
+                action: Action::Investigate,
+                text: CHECK_UNREACHED.to_owned(),
+            });
+        }
         Outcome::Unknown => own.find(|it| it.kind == Standing::InDoubt),
         // While a rollback is incomplete, only the explanation of its compensation has an operation.
         Outcome::Failed | Outcome::Expired => {

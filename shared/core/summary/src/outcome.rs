@@ -366,13 +366,7 @@ fn stopped(sources: Sources<'_>, step: &StepSummary) -> Described {
     if code.is_some() {
         return Described::new(Outcome::Failed, "Failed", failure::explain(sources, step));
     }
-    if sources
-        .record
-        .unchecked
-        .iter()
-        .flatten()
-        .any(|it| *it == step.id)
-    {
+    if sources.is_unchecked(step) {
         let reasons = Reasons::quoting(sources, failure::RESTORED, None);
         return Described::new(Outcome::Unknown, "Outcome unknown", reasons);
     }
