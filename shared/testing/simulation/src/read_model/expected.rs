@@ -316,11 +316,14 @@ fn add_execution_rows(aggregate: &Aggregate<'_>, executions: &mut Rows, approval
     }
 }
 
-/// Returns bit 32 of the `waits` column, which is set if a step has an unknown outcome. It stays set after the
-/// execution has finished.
+/// Returns bit 32 of the `waits` column, which is set if a step has an unknown outcome, or gets one on a retry because it
+/// may have run before a restore. It stays set after the execution has finished.
 fn unknown_outcome_bit(execution: &ExecutionState) -> i64 {
     let mut steps = execution.steps().into_iter().flat_map(BTreeMap::values);
-    i64::from(steps.any(|step| !step.unknown_outcomes.is_empty())) << 32
+    let is_unknown = steps.any(|step| !step.unknown_outcomes.is_empty());
+    let record = record::record(execution);
+    let is_unchecked = record.unchecked.is_some() && record.may_retry == Some(true);
+    i64::from(is_unknown || is_unchecked) << 32
 }
 
 /// Returns the bits of the `waits` column that show what an execution is waiting for. From bit 0 upward: a draft, a
