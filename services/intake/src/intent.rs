@@ -5,6 +5,7 @@ mod thread;
 
 use compiler::{input::one_finding, schema::findings::INVALID_VALUE};
 use contracts::{
+    events::intake::CloudEventKey,
     ids::{EventId, ExecutionId},
     operations::{
         bounds::TEXT_BYTES_MAX,
@@ -49,6 +50,15 @@ pub(crate) struct ScopedIdempotencyKey<'a> {
     pub value: &'a str,
 }
 
+impl ScopedIdempotencyKey<'_> {
+    fn cloud_event(self) -> Option<CloudEventKey> {
+        (self.endpoint == SubmissionEndpoint::CloudEvents).then(|| CloudEventKey {
+            source: self.sender.to_owned(),
+            id: self.value.to_owned(),
+        })
+    }
+}
+
 pub(crate) async fn submit(
     call: &Call<'_>,
     input: SubmitInput,
@@ -86,6 +96,7 @@ pub(crate) async fn submit(
         repeats: None,
         epoch: None,
         request_id: input.request_id,
+        cloud_event: idempotency_key.and_then(ScopedIdempotencyKey::cloud_event),
         confirmation: None,
         schedule: None,
     };

@@ -1,4 +1,4 @@
-//! Collects the input values and amounts by which an execution can be found. Secrets are masked first.
+//! Collects the input values, amounts and event attributes by which an execution can be found. Secrets are masked first.
 
 use std::{collections::BTreeSet, mem};
 
@@ -36,10 +36,16 @@ pub struct SearchRow {
 impl SearchTerms {
     #[expect(
         clippy::wildcard_enum_match_arm,
-        reason = "no other event contains inputs or amounts"
+        reason = "no other event contains search terms"
     )]
     pub fn apply(&mut self, event: &Event, secrets: &Secrets) {
         match event {
+            Event::IntentReceived(it) => {
+                if let Some(key) = &it.cloud_event {
+                    self.add_text("source", &key.source, secrets);
+                    self.add_text("id", &key.id, secrets);
+                }
+            }
             Event::PlanCompiled(it) => {
                 for step in &it.plan.steps {
                     self.add_value("", &step.with, secrets);

@@ -136,6 +136,7 @@ pub fn record(known: &ExecutionState) -> ExecutionRecord {
         actor: Some(intent.actor.clone()),
         channel_key: intent.channel_key.clone(),
         message: crate::task::thread::source_message(intent),
+        cloud_event: intent.cloud_event.clone(),
         start: Some(intent.start),
         mode: Some(mode(known)),
         deadline_at: intent.deadline_at,

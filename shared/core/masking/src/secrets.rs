@@ -18,6 +18,7 @@ use crate::{
 const CONTENT_FIELDS: &[&str] = &[
     "bundleInputs",
     "cause",
+    "cloudEvent",
     "data",
     "declined",
     "description",

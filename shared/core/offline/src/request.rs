@@ -139,6 +139,7 @@ impl Request {
             repeats: None,
             epoch: None,
             request_id: None,
+            cloud_event: None,
         })
     }
 

@@ -1517,6 +1517,11 @@ export interface Actor {
     /** The principal that acted on behalf of this one using the `act-as` grant, if any. */
     via?: string;
 }
+/** The attributes that identify a publisher's event. */
+export interface CloudEventKey {
+    id: string;
+    source: string;
+}
 /** The reason an execution did not complete. */
 export interface Failure {
     /** For a cancellation, whether steps may have run without a record, because a backup was restored. */
@@ -1768,6 +1773,8 @@ export interface ExecutionRecord {
     /** The time the requester disconnected, if it has not reconnected and the execution is unfinished. */
     callerDisconnectedAt?: string;
     channelKey?: string;
+    /** The event that the intent was published as. */
+    cloudEvent?: CloudEventKey;
     /** The time the requester collected the result. */
     collectedAt?: string;
     /** The last 50 comments, oldest first. */
@@ -1957,7 +1964,8 @@ export interface ExecutionListInput {
     scheduleId?: string;
     /**
      * Like `text`, but also matches the start of an execution ID. If the caller may read an execution's payloads, it also
-     * matches words in its inputs, and amounts such as `1,250.00` or `1250 EUR`. Secrets never match.
+     * matches words in its inputs or in its `cloudEvent`, and amounts such as `1,250.00` or `1250 EUR`. Secrets never
+     * match.
      */
     search?: string;
     /** Filters by a `segment` from `overview.get`. */

@@ -20,6 +20,13 @@ use crate::{
     time::Timestamp,
 };
 
+/// The attributes that identify a publisher's event.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct CloudEventKey {
+    pub source: String,
+    pub id: String,
+}
+
 payload! {
     /// An intent was accepted. This is the first event of every execution.
     IntentReceived {
@@ -60,6 +67,10 @@ payload! {
         /// The caller's own ID for the request.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         request_id: Option<crate::ids::Fingerprint>,
+        /// The event that the intent was published as.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        #[schemars(extend("x-pii" = true))]
+        cloud_event: Option<CloudEventKey>,
     }
 
     /// An external planner submitted a draft.

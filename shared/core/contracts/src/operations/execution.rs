@@ -439,7 +439,8 @@ message! {
         #[schemars(extend("minLength" = 1, "maxLength" = SEARCH_CHARS_MAX))]
         text: String,
         /// Like `text`, but also matches the start of an execution ID. If the caller may read an execution's payloads, it
-        /// also matches words in its inputs, and amounts such as `1,250.00` or `1250 EUR`. Secrets never match.
+        /// also matches words in its inputs or in its `cloudEvent`, and amounts such as `1,250.00` or `1250 EUR`. Secrets never
+        /// match.
         #[schemars(extend("minLength" = 1, "maxLength" = SEARCH_CHARS_MAX))]
         search: String,
         /// Filters by a `segment` from `overview.get`.

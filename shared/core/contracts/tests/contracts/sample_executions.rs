@@ -25,6 +25,7 @@ pub fn requests(event: EventName) -> Value {
             "requestId": FINGERPRINT,
             "actorId": "ada@example.org",
             "channelKey": "chat",
+            "cloudEvent": { "source": "/shop", "id": "order-4711" },
             "actor": ada(),
             "text": "Refund order A-1009, please — it arrived broken.",
             "metadata": { "playbook": "refund", "params": { "orderId": "A-1009", "ratio": 0.5 } },

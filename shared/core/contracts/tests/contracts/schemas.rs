@@ -142,7 +142,7 @@ fn fields_marked_as_personal_data_match_the_registry() {
         }
     }
     let intent = event_schema(EventName::IntentReceived).to_value();
-    let expected = ["text", "confirmation/prefix"].map(str::to_owned);
+    let expected = ["text", "confirmation/prefix", "cloudEvent"].map(str::to_owned);
     assert_eq!(marked(&intent), BTreeSet::from(expected));
 }
 

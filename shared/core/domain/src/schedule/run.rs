@@ -202,6 +202,7 @@ pub fn submission(
         repeats: None,
         epoch: None,
         request_id: None,
+        cloud_event: None,
         confirmation: None,
         schedule: Some(Occurrence {
             id: created.schedule_id.clone(),

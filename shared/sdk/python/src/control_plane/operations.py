@@ -1685,6 +1685,13 @@ class Actor(TypedDict):
     via: NotRequired[str]
 
 
+class CloudEventKey(TypedDict):
+    """The attributes that identify a publisher's event."""
+
+    id: str
+    source: str
+
+
 class Failure(TypedDict):
     """The reason an execution did not complete."""
 
@@ -1964,6 +1971,8 @@ class ExecutionRecord(TypedDict):
     # The time the requester disconnected, if it has not reconnected and the execution is unfinished.
     callerDisconnectedAt: NotRequired[str]
     channelKey: NotRequired[str]
+    # The event that the intent was published as.
+    cloudEvent: NotRequired[CloudEventKey]
     # The time the requester collected the result.
     collectedAt: NotRequired[str]
     # The last 50 comments, oldest first.
@@ -2147,7 +2156,8 @@ class ExecutionListInput(TypedDict):
     # Filters by the schedule that submitted the execution.
     scheduleId: NotRequired[str]
     # Like `text`, but also matches the start of an execution ID. If the caller may read an execution's payloads, it
-    # also matches words in its inputs, and amounts such as `1,250.00` or `1250 EUR`. Secrets never match.
+    # also matches words in its inputs or in its `cloudEvent`, and amounts such as `1,250.00` or `1250 EUR`. Secrets
+    # never match.
     search: NotRequired[str]
     # Filters by a `segment` from `overview.get`.
     segment: NotRequired[str]

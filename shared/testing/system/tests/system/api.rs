@@ -7,6 +7,7 @@ pub mod every_error;
 pub mod every_operation;
 pub mod isolation;
 pub mod ownership;
+pub mod published;
 pub mod queries;
 pub mod schema_validation;
 pub mod sides;

@@ -90,6 +90,8 @@ function Identifiers({ record }: { record: ExecutionRecord }) {
   const fields = {
     'Execution ID': record.executionId,
     Channel: record.channelKey,
+    'Event source': record.cloudEvent?.source,
+    'Event ID': record.cloudEvent?.id,
     Mode: record.mode,
     'Error code': record.failure?.code,
     'Plan hash': record.planHash,

@@ -47,6 +47,9 @@ message! {
         actor: Actor,
         channel_key: String,
         message: crate::operations::intent::SourceMessage,
+        /// The event that the intent was published as.
+        #[schemars(extend("x-pii" = true))]
+        cloud_event: crate::events::intake::CloudEventKey,
         start: Start,
         mode: Mode,
         deadline_at: Timestamp,

@@ -3,7 +3,10 @@
 use contracts::{
     canonical::Digest,
     confirmation::Confirmation,
-    events::{RULES_VERSION, intake::IntentReceived},
+    events::{
+        RULES_VERSION,
+        intake::{CloudEventKey, IntentReceived},
+    },
     facts::Actor,
     ids::{EventId, ExecutionId, Fingerprint, IntentId, WorkspaceId, uuid_v5},
     operations::{
@@ -48,6 +51,9 @@ pub struct Submission {
     /// See [`IntentReceived::request_id`]. Not part of any digest.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub request_id: Option<Fingerprint>,
+    /// Not part of any digest, because the execution's ID is derived from it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub cloud_event: Option<CloudEventKey>,
 }
 
 impl Submission {
@@ -65,6 +71,7 @@ impl Submission {
             repeats: event.repeats,
             epoch: event.epoch,
             request_id: event.request_id.clone(),
+            cloud_event: event.cloud_event.clone(),
             confirmation: event.confirmation.clone(),
             schedule: event.schedule.clone(),
         }
@@ -195,6 +202,7 @@ pub fn submit(
                 repeats: submission.repeats,
                 epoch: submission.epoch,
                 request_id: submission.request_id.clone(),
+                cloud_event: submission.cloud_event.clone(),
                 confirmation: submission.confirmation.clone(),
                 schedule: submission.schedule.clone(),
                 rules: RULES_VERSION,

@@ -66,7 +66,7 @@ pub struct Filter {
     /// Filter by words in the intent's text, ignoring case
     #[arg(long, value_name = "WORDS")]
     text: Option<String>,
-    /// Like `--text`, but also match execution IDs, and the inputs and amounts that you may read
+    /// Like `--text`, but also match execution IDs, and the inputs, amounts and event IDs that you may read
     #[arg(long, value_name = "WORDS")]
     search: Option<String>,
     /// Only executions that have a step with an unknown outcome

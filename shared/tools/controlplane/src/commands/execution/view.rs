@@ -72,25 +72,7 @@ pub fn render_execution(screen: Screen, record: &ExecutionRecord) -> String {
             .map(sanitize_text)
             .unwrap_or_default(),
     );
-    if let Some(actor) = &record.actor {
-        let channel = record
-            .channel_key
-            .as_deref()
-            .map(|key| format!(" via {}", sanitize_text(key)));
-        add_line(
-            "requester",
-            format!("{}{}", actor.id, channel.unwrap_or_default()),
-        );
-    }
-    if let Some(url) = record.message.as_ref().and_then(|it| it.url.as_deref()) {
-        add_line("message", sanitize_text(url));
-    }
-    if let Some(Occurrence { id, at, .. }) = &record.schedule {
-        add_line("schedule", format!("{id}, due at {at}"));
-    }
-    if let Some(task) = record.task_id {
-        add_line("task", task.to_string());
-    }
+    add_origin(record, &mut add_line);
     add_line("created", record.created_at.to_string());
     add_line("updated", record.updated_at.to_string());
     if let Some(hash) = &record.plan_hash {
@@ -142,6 +124,35 @@ pub fn render_execution(screen: Screen, record: &ExecutionRecord) -> String {
         lines.extend(render_steps(screen, record, steps));
     }
     lines.join("\n")
+}
+
+/// Adds who requested an execution, and how.
+fn add_origin(record: &ExecutionRecord, add_line: &mut impl FnMut(&str, String)) {
+    if let Some(actor) = &record.actor {
+        let channel = record
+            .channel_key
+            .as_deref()
+            .map(|key| format!(" via {}", sanitize_text(key)));
+        add_line(
+            "requester",
+            format!("{}{}", actor.id, channel.unwrap_or_default()),
+        );
+    }
+    if let Some(url) = record.message.as_ref().and_then(|it| it.url.as_deref()) {
+        add_line("message", sanitize_text(url));
+    }
+    if let Some(key) = &record.cloud_event {
+        add_line(
+            "event",
+            sanitize_text(&format!("{} from {}", key.id, key.source)),
+        );
+    }
+    if let Some(Occurrence { id, at, .. }) = &record.schedule {
+        add_line("schedule", format!("{id}, due at {at}"));
+    }
+    if let Some(task) = record.task_id {
+        add_line("task", task.to_string());
+    }
 }
 
 fn render_steps(screen: Screen, record: &ExecutionRecord, steps: &[StepSummary]) -> Vec<String> {

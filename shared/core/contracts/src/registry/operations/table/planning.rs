@@ -30,7 +30,7 @@ operations! {
                 "result/values/*/output", "result/values/*/native", "result/values/*/questions", "result/values/*/deviations",
                 "result/summary/title", "result/summary/target", "result/calls/*/title", "result/calls/*/target",
                 "result/summary/question", "result/summary/endUser",
-                "result/calls/*/question", "result/calls/*/endUser",
+                "result/calls/*/question", "result/calls/*/endUser", "result/execution/cloudEvent",
             ],
             errors: &[
                 Code::ActorMismatch,

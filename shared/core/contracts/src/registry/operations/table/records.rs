@@ -30,7 +30,7 @@ operations! {
                 "summary/question", "summary/endUser",
                 "calls/*/question", "calls/*/endUser",
                 "execution/comments/*/text",
-                "execution/text", "execution/message/sender", "execution/message/thread",
+                "execution/text", "execution/message/sender", "execution/message/thread", "execution/cloudEvent",
                 "values/*/deviations",
                 "values/*/inputs",
                 "values/*/native", "values/*/questions",
