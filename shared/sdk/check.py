@@ -138,13 +138,13 @@ class Check:
         ]  # fmt: skip
         return found if self.has_node else found[:1]
 
-    def work(self, language: Language, command: list[str | Path] | None = None) -> subprocess.Popen[bytes]:
+    def work(self, language: Language, command: list[str | Path] | None = None, **env: str) -> subprocess.Popen[bytes]:
         """Starts a worker, and waits until it is serving."""
         log = self.root / f"{language.name}-worker-{len(list(self.root.glob('*.log')))}.log"
         self.effects.touch()
         memory = self.root / f"{language.name}.memory"
         command = command or [*language.worker, DESK, memory, self.effects]
-        worker = self.processes.start(list(map(str, command)), log, cwd=self.root, env=self.env | self.works)
+        worker = self.processes.start(list(map(str, command)), log, cwd=self.root, env=self.env | self.works | env)
         self.processes.until(worker, log, "serving desk")
         return worker
 
@@ -233,17 +233,34 @@ class Check:
         self.processes.until(worker, self.effects, "late\n")
         self.stop(worker)
 
+    def kill_broker(self) -> None:
+        ports = (self.root / ".control-plane" / "run").glob("nats-server_*.ports")
+        broker = max(ports, key=lambda path: path.stat().st_mtime)
+        os.kill(int(re.findall(r"\d+", broker.name)[0]), signal.SIGKILL)
+
     def loses_the_broker(self, language: Language) -> None:
         """Kills the broker while a call is in flight. `up` then restarts it."""
         worker = self.work(language)
         asking = self.ask(language, "slow")
         self.processes.until(asking, self.effects, "slow\n")
-        ports = (self.root / ".control-plane" / "run").glob("nats-server_*.ports")
-        broker = max(ports, key=lambda path: path.stat().st_mtime)
-        os.kill(int(re.findall(r"\d+", broker.name)[0]), signal.SIGKILL)
+        self.kill_broker()
         self.is_done_once(language, asking, "slow")
         self.is_done_once(language, self.ask(language, "after"), "after")
         self.stop(worker)
+
+    def logs_in_with_url(self, language: Language) -> None:
+        password = Path(self.works["CONTROL_PLANE_NATS_PASSWORD_FILE"]).read_text().strip()
+        encoded = f"%{ord(password[0]):02x}{password[1:]}"
+        url = self.works["CONTROL_PLANE_NATS_URL"].replace("://", f"://worker:{encoded}@")
+        worker = self.work(
+            language, CONTROL_PLANE_NATS_URL=url, CONTROL_PLANE_NATS_USER="other", CONTROL_PLANE_NATS_PASSWORD_FILE=""
+        )
+        self.is_done_once(language, self.ask(language, "url"), "url")
+        self.kill_broker()
+        self.processes.until(worker, self.worker_log(language), "reconnected")
+        self.is_done_once(language, self.ask(language, "again"), "again")
+        self.stop(worker)
+        expect(password[1:] not in self.worker_log(language).read_text(), "the worker logged its password")
 
     def reads(self, language: Language) -> None:
         """Runs the README's examples: the first is a client, and the second is a worker."""
@@ -288,6 +305,7 @@ def main() -> int:
             ("a running handler learns of its cancellation", check.each(check.is_cancelled)),
             ("a call that arrives late is returned", check.each(check.is_frozen)),
             ("a call survives a broker restart", check.each(check.loses_the_broker)),
+            ("a worker uses the credentials in a URL, and never logs them", check.each(check.logs_in_with_url)),
             ("the README examples run", check.each(check.reads)),
         ]
         return 0 if run_parts(parts, check.processes) else 1

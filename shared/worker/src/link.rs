@@ -8,11 +8,12 @@ use std::{
     time::Duration,
 };
 
-use async_nats::{
-    Client, ConnectError, ConnectOptions, Event, Request, ServerError, Subscriber, UnsubscribeError,
-};
+use async_nats::{Client, ConnectError, Event, Request, ServerError, Subscriber, UnsubscribeError};
 use bytes::Bytes;
-use connection::access::{AccountReport, ReportedPermissions};
+use connection::{
+    BrokerUrl,
+    access::{AccountReport, ReportedPermissions},
+};
 use tokio::{
     sync::{Mutex, watch},
     time::{error::Elapsed, timeout},
@@ -111,25 +112,16 @@ fn report_broker_error(text: &str, denials: &watch::Sender<u64>) {
 }
 
 impl Link {
-    /// Connects to one or more comma-separated addresses. `password` may be the content of a `.creds` file. An empty
-    /// `user` sends no credentials.
+    /// For the credentials, see [`connection::authenticated`].
     pub async fn open(
-        url: &str,
+        url: &BrokerUrl,
         user: &str,
         password: &str,
         tls: Tls,
     ) -> Result<Self, ConnectError> {
         let (denial_sender, denials) = watch::channel(0);
         let outage = Outage::default();
-        let addresses: Vec<&str> = url.split(',').map(str::trim).collect();
-        let mut options = if connection::is_jwt_credentials(password) {
-            // Restore the final line break, which the parser needs and callers trim.
-            ConnectOptions::with_credentials(&format!("{password}\n"))?
-        } else if user.is_empty() {
-            ConnectOptions::new()
-        } else {
-            ConnectOptions::with_user_and_password(user.to_owned(), password.to_owned())
-        };
+        let mut options = connection::authenticated(url, user, password)?;
         if let Some(ca_file) = tls.ca_file {
             options = options.add_root_certificates(ca_file);
         }
@@ -151,7 +143,7 @@ impl Link {
                 }
                 std::future::ready(())
             });
-        let client = Box::pin(connection::log_in(options, addresses)).await?;
+        let client = Box::pin(connection::log_in(options, url)).await?;
         Ok(Self {
             client,
             refused: Arc::new(Mutex::new(denials)),

@@ -79,7 +79,7 @@ pub struct Worker {
 
 impl Worker {
     /// Connects to one or more comma-separated addresses. The worker's user is permitted only to subscribe to its
-    /// skills and to reply.
+    /// skills and to reply. With an empty `password`, credentials in the URL are used.
     pub async fn connect(
         url: &str,
         user: &str,
@@ -97,9 +97,15 @@ impl Worker {
         limits: Limits,
         tls: Tls,
     ) -> Result<Self, ConnectError> {
-        let link = Link::open(url, user, password, tls).await;
+        let url = connection::BrokerUrl::from(url);
+        let user = if password.is_empty() {
+            url.user().unwrap_or(user)
+        } else {
+            user
+        };
+        let link = Link::open(&url, user, password, tls).await;
         let link = link.map_err(|source| ConnectError {
-            url: url.to_owned(),
+            url: url.to_string(),
             user: user.to_owned(),
             source,
         })?;

@@ -150,7 +150,7 @@ pub async fn start(
         shutdown.clone(),
     ));
     let config = Config {
-        nats_url: String::new(),
+        nats_url: journal::jetstream::BrokerUrl::default(),
         nats_user: None,
         nats_password: None,
         nats_tls: journal::jetstream::BrokerTls::default(),

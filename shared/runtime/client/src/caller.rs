@@ -41,7 +41,7 @@ impl Caller {
     ) -> Result<Self, ConnectError> {
         let user = caller_name(workspace, principal);
         let options = Options {
-            url: url.to_owned(),
+            url: url.into(),
             user: Some(user.clone()),
             password: Some(password.to_owned()),
             tls,

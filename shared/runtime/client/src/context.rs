@@ -9,6 +9,7 @@ use std::{
 
 use anyhow::Context as _;
 use connection::BrokerTls;
+pub use connection::BrokerUrl;
 use contracts::{
     ids::{PrincipalId, WorkspaceId},
     registry::Role,
@@ -49,8 +50,12 @@ pub struct Context {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub queries_url: Option<String>,
     /// The broker URL. Empty for an HTTP-only context.
-    #[serde(default, skip_serializing_if = "String::is_empty")]
-    pub nats_url: String,
+    #[serde(
+        default,
+        skip_serializing_if = "BrokerUrl::is_empty",
+        serialize_with = "BrokerUrl::serialize_revealed"
+    )]
+    pub nats_url: BrokerUrl,
     /// CA certificates (PEM) for `https:` URLs. Defaults to the system's trusted CAs.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ca_file: Option<PathBuf>,
@@ -271,6 +276,7 @@ impl Context {
     #[must_use]
     pub fn limited_to(&self, identity: &Identity) -> Self {
         Self {
+            nats_url: self.nats_url.without_credentials(),
             identities: [(identity.id.to_string(), identity.clone())].into(),
             reader: None,
             worker: None,

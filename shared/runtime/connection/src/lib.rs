@@ -2,7 +2,7 @@
 //!
 //! This crate deliberately defines no subjects and performs no JetStream operations.
 //!
-//! * [`Options`]: the address and credentials; [`Connection`]: the connection and its state
+//! * [`Options`], [`BrokerUrl`]: the address and credentials; [`Connection`]: the connection and its state
 //! * [`startup`], [`version`]: whether a broker is supported
 //! * [`request`], [`headers`]: request-reply; [`Unavailable`]: a request with an unknown outcome
 //! * [`call_error`]: why a request to the broker itself failed; [`access`]: the user's permissions
@@ -16,11 +16,13 @@ pub mod request;
 pub mod startup;
 mod state;
 mod unavailable;
+mod url;
 pub mod version;
 
 pub use self::{
-    login::log_in,
+    login::{authenticated, log_in},
     options::{BrokerTls, Options, is_jwt_credentials},
     state::{Connection, Reconnections},
     unavailable::Unavailable,
+    url::BrokerUrl,
 };

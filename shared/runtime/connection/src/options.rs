@@ -2,10 +2,11 @@
 
 use std::path::PathBuf;
 
+use crate::BrokerUrl;
+
 /// The settings of one connection.
 pub struct Options {
-    /// One or more comma-separated broker URLs.
-    pub url: String,
+    pub url: BrokerUrl,
     pub user: Option<String>,
     /// A password, or the content of a `.creds` file.
     pub password: Option<String>,
@@ -27,10 +28,9 @@ pub struct BrokerTls {
 }
 
 impl BrokerTls {
-    /// Returns `true` if any of the comma-separated URLs uses `tls://`, or if any TLS file is set.
-    pub fn is_required(&self, urls: &str) -> bool {
-        let mut addresses = urls.split(',').map(str::trim);
-        addresses.any(|url| url.starts_with("tls://")) || *self != Self::default()
+    /// Returns `true` if any address uses `tls://`, or if any TLS file is set.
+    pub fn is_required(&self, url: &BrokerUrl) -> bool {
+        url.addresses().any(|it| it.starts_with("tls://")) || *self != Self::default()
     }
 }
 

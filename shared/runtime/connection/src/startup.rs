@@ -127,7 +127,7 @@ pub async fn connect(options: &Options) -> Result<Connection, ConnectError> {
     let connection = Connection::open(options)
         .await
         .map_err(|source| ConnectError::Connect {
-            url: options.url.clone(),
+            url: options.url.to_string(),
             source: source.into(),
         })?;
     let server = connection.client.server_info();

@@ -9,10 +9,10 @@ use std::{
     time::Duration,
 };
 
-use async_nats::{Client, Event, ServerAddr, ServerError};
+use async_nats::{Client, Event, ServerError};
 use tokio::{sync::watch, time::timeout};
 
-use crate::options::{Options, is_jwt_credentials};
+use crate::options::Options;
 
 /// The idle time after which the client pings the broker. After two missed pings, 9 s after the last data from the
 /// broker, the client closes the connection. Without pings, a lost host would go unnoticed until the 15-minute TCP
@@ -49,7 +49,9 @@ impl Connection {
         let (refusal, rejection_receiver) = watch::channel(String::new());
         let connected = Arc::new(AtomicBool::new(false));
         let state = Arc::new((epoch, refusal, Arc::clone(&connected)));
-        let mut broker = async_nats::ConnectOptions::new()
+        let login = options.user.as_deref().zip(options.password.as_deref());
+        let (user, password) = login.unwrap_or_default();
+        let mut broker = crate::authenticated(&options.url, user, password)?
             .name(&options.name)
             .custom_inbox_prefix(&options.inbox_prefix)
             .max_reconnects(None)
@@ -69,14 +71,6 @@ impl Connection {
                     observe(event, epoch, refusal, connected);
                 }
             });
-        if let (Some(user), Some(password)) = (&options.user, &options.password) {
-            broker = if is_jwt_credentials(password) {
-                // The parser needs the trailing newline, which callers trim.
-                broker.credentials(&format!("{password}\n"))?
-            } else {
-                broker.user_and_password(user.clone(), password.clone())
-            };
-        }
         if options.tls.is_required(&options.url) {
             broker = broker.require_tls(true);
         }
@@ -86,12 +80,7 @@ impl Connection {
         if let Some((cert, key)) = &options.tls.client {
             broker = broker.add_client_certificate(cert.clone(), key.clone());
         }
-        let addresses = options
-            .url
-            .split(',')
-            .map(str::parse)
-            .collect::<Result<Vec<ServerAddr>, _>>()?;
-        let client = Box::pin(crate::log_in(broker, addresses)).await?;
+        let client = Box::pin(crate::log_in(broker, &options.url)).await?;
         // The NATS client emits its `Connected` event shortly after `connect` returns. Wait for that event, or the
         // first request would mistake it for a reconnection.
         let mut epoch_receiver = epoch_receiver;

@@ -15,7 +15,7 @@ use contracts::event::Service;
 use journal::{
     broker::Durability,
     delivery::ACK_WAIT,
-    jetstream::{BrokerTls, ConnectOptions, is_jwt_credentials},
+    jetstream::{BrokerTls, BrokerUrl, ConnectOptions, is_jwt_credentials},
     layout::StreamCount,
 };
 use telemetry::{logging::LogFormat, trace::settings::TraceSettings};
@@ -33,7 +33,7 @@ const SHUTDOWN_DELAY: Duration = Duration::from_secs(5);
 /// The settings of a service.
 #[derive(Debug, Clone)]
 pub struct Config {
-    pub nats_url: String,
+    pub nats_url: BrokerUrl,
     pub nats_user: Option<String>,
     pub nats_password: Option<Secret>,
     pub nats_tls: BrokerTls,
@@ -246,7 +246,10 @@ impl Config {
             SHUTDOWN_DELAY
         };
         Ok(Self {
-            nats_url: var(names::NATS_URL).unwrap_or_else(|| "nats://127.0.0.1:4222".to_owned()),
+            nats_url: var(names::NATS_URL)
+                .as_deref()
+                .unwrap_or("nats://127.0.0.1:4222")
+                .into(),
             nats_user: var(names::NATS_USER),
             nats_password: secret_file(names::NATS_PASSWORD_FILE)?,
             nats_tls: BrokerTls {

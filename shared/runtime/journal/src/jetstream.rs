@@ -83,7 +83,7 @@ use std::{
 
 use async_trait::async_trait;
 use bytes::Bytes;
-pub use connection::{BrokerTls, headers::header_map, is_jwt_credentials};
+pub use connection::{BrokerTls, BrokerUrl, headers::header_map, is_jwt_credentials};
 use contracts::{
     canonical::Digest,
     envelope::Envelope,

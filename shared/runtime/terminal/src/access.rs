@@ -50,7 +50,7 @@ impl Access {
         let mut context = Context {
             url: url.trim_end_matches('/').to_owned(),
             queries_url: None,
-            nats_url: String::new(),
+            nats_url: client::context::BrokerUrl::default(),
             ca_file: absolute(self.ca_file.as_deref())?,
             cert_file: absolute(self.cert_file.as_deref())?,
             key_file: absolute(self.key_file.as_deref())?,

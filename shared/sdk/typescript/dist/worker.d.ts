@@ -78,7 +78,7 @@ export interface WorkerOptions {
     url?: string;
     /** Defaults to CONTROL_PLANE_NATS_USER, then to `worker`. */
     user?: string;
-    /** Defaults to the contents of CONTROL_PLANE_NATS_PASSWORD_FILE. */
+    /** Defaults to the contents of CONTROL_PLANE_NATS_PASSWORD_FILE, then to the credentials in the URL. */
     password?: string;
     /** The client that reports the outcome of accepted calls. */
     plane?: Pick<ControlPlane, 'ask'>;
@@ -95,8 +95,9 @@ export interface Validate {
 /** The `connect` function from `@nats-io/transport-node`. */
 export type Connect = (options: {
     servers: string[];
-    user: string;
+    user?: string;
     pass?: string;
+    token?: string;
     tls?: {
         caFile: string;
     };

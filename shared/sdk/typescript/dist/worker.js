@@ -1,5 +1,6 @@
 /** A worker that serves a skill's actions over NATS by calling handler functions. */
 import { readFileSync } from 'node:fs';
+import { parseBrokerUrl } from './broker-url.js';
 import { ControlPlane } from './client.js';
 import { ControlPlaneError } from './errors.js';
 import { parseExact, stringifyExact } from './json.js';
@@ -224,14 +225,19 @@ export class Worker {
     }
     #address() {
         const { env } = process;
-        const user = this.#options.user ?? env.CONTROL_PLANE_NATS_USER ?? 'worker';
         const file = env.CONTROL_PLANE_NATS_PASSWORD_FILE;
         const url = this.#options.url ?? env.CONTROL_PLANE_NATS_URL ?? 'nats://127.0.0.1:4222';
         const caFile = env.CONTROL_PLANE_NATS_CA_FILE;
-        return {
-            servers: url.split(',').map((address) => address.trim()),
-            user,
+        const { servers, login } = parseBrokerUrl(url);
+        const given = {
+            user: this.#options.user ?? env.CONTROL_PLANE_NATS_USER ?? 'worker',
             pass: this.#options.password ?? (file ? readFileSync(file, 'utf8').trim() : undefined),
+        };
+        const credentials = given.pass || !login ? given : login;
+        const { user } = { ...given, ...credentials };
+        return {
+            servers,
+            ...credentials,
             ...(caFile ? { tls: { caFile } } : {}),
             name: 'worker',
             inboxPrefix: `_INBOX_${user}`,

@@ -1,6 +1,7 @@
 /** A worker that serves a skill's actions over NATS by calling handler functions. */
 
 import { readFileSync } from 'node:fs';
+import { parseBrokerUrl } from './broker-url.js';
 import { ControlPlane } from './client.js';
 import { ControlPlaneError } from './errors.js';
 import { parseExact, stringifyExact } from './json.js';
@@ -112,7 +113,7 @@ export interface WorkerOptions {
   url?: string;
   /** Defaults to CONTROL_PLANE_NATS_USER, then to `worker`. */
   user?: string;
-  /** Defaults to the contents of CONTROL_PLANE_NATS_PASSWORD_FILE. */
+  /** Defaults to the contents of CONTROL_PLANE_NATS_PASSWORD_FILE, then to the credentials in the URL. */
   password?: string;
   /** The client that reports the outcome of accepted calls. */
   plane?: Pick<ControlPlane, 'ask'>;
@@ -128,8 +129,9 @@ export interface Validate {
 /** The `connect` function from `@nats-io/transport-node`. */
 export type Connect = (options: {
   servers: string[];
-  user: string;
+  user?: string;
   pass?: string;
+  token?: string;
   tls?: { caFile: string };
   name: string;
   inboxPrefix: string;
@@ -378,14 +380,19 @@ export class Worker {
 
   #address(): Parameters<Connect>[0] {
     const { env } = process;
-    const user = this.#options.user ?? env.CONTROL_PLANE_NATS_USER ?? 'worker';
     const file = env.CONTROL_PLANE_NATS_PASSWORD_FILE;
     const url = this.#options.url ?? env.CONTROL_PLANE_NATS_URL ?? 'nats://127.0.0.1:4222';
     const caFile = env.CONTROL_PLANE_NATS_CA_FILE;
-    return {
-      servers: url.split(',').map((address) => address.trim()),
-      user,
+    const { servers, login } = parseBrokerUrl(url);
+    const given = {
+      user: this.#options.user ?? env.CONTROL_PLANE_NATS_USER ?? 'worker',
       pass: this.#options.password ?? (file ? readFileSync(file, 'utf8').trim() : undefined),
+    };
+    const credentials = given.pass || !login ? given : login;
+    const { user } = { ...given, ...credentials };
+    return {
+      servers,
+      ...credentials,
       ...(caFile ? { tls: { caFile } } : {}),
       name: 'worker',
       inboxPrefix: `_INBOX_${user}`,

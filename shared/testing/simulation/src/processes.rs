@@ -268,7 +268,7 @@ async fn supervise(processes: Arc<Processes>, mut exits: mpsc::UnboundedReceiver
 /// not simulated.
 fn config() -> Config {
     Config {
-        nats_url: String::new(),
+        nats_url: journal::jetstream::BrokerUrl::default(),
         nats_user: None,
         nats_password: None,
         nats_tls: BrokerTls::default(),

@@ -3,7 +3,10 @@
 use std::path::PathBuf;
 
 use bridge::store::Store;
-use client::{context::NatsTls, failure::Failure};
+use client::{
+    context::{BrokerUrl, NatsTls},
+    failure::Failure,
+};
 use contracts::ids::WorkspaceId;
 use local::worker_login::WorkerLogin;
 use ops::users::WORKER;
@@ -18,7 +21,9 @@ const LOG_FILTER: &str = "info,rmcp=warn,async_nats=warn";
 pub struct ConnectionArgs {
     /// Broker URL [default: from the context]
     #[arg(long, value_name = "URL")]
-    nats_url: Option<String>,
+    nats_url: Option<BrokerUrl>,
+    #[arg(long, hide = true, env = local::up::bridges::URL_VARIABLE)]
+    inherited_url: Option<BrokerUrl>,
     /// Broker user that is allowed to serve skills [default: from the context]
     #[arg(long, value_name = "NAME", requires = "nats_password_file")]
     nats_user: Option<String>,
@@ -34,7 +39,8 @@ pub struct ConnectionArgs {
 
 impl ConnectionArgs {
     pub fn login(&self, global: &GlobalArgs) -> Result<WorkerLogin, Failure> {
-        let mut login = match (global.context(), &self.nats_url, &self.workspace) {
+        let url = self.nats_url.as_ref().or(self.inherited_url.as_ref());
+        let mut login = match (global.context(), url, &self.workspace) {
             (Ok(context), ..) => WorkerLogin::of(&context),
             (Err(_), Some(url), Some(workspace)) => WorkerLogin {
                 url: url.clone(),
@@ -45,7 +51,10 @@ impl ConnectionArgs {
             },
             (Err(failure), ..) => return Err(failure),
         };
-        login.url = self.nats_url.clone().unwrap_or(login.url);
+        login.url = url.cloned().unwrap_or(login.url);
+        if url.is_some_and(BrokerUrl::has_credentials) {
+            login.password_file = None;
+        }
         login.user = self.nats_user.clone().unwrap_or(login.user);
         login.password_file = self.nats_password_file.clone().or(login.password_file);
         login.workspace = self.workspace.clone().unwrap_or(login.workspace);

@@ -56,7 +56,7 @@ use std::{
 
 use anyhow::Context as _;
 use client::{
-    context::{BrokerUser, Context, HOOK_FILE, Identity, absolute},
+    context::{BrokerUrl, BrokerUser, Context, HOOK_FILE, Identity, absolute},
     failure::Failure,
     secrets::{random_secret, write_private},
 };
@@ -123,7 +123,11 @@ pub async fn start(
     let setup = LocalSetup::resolve(directory, args, screen).await?;
     let broker = match &args.nats_url {
         Some(url) => Broker {
-            url: url.clone(),
+            // Every process receives this URL, so it must not contain credentials that they do not need.
+            url: match args.nats_passwords {
+                Some(_) => url.without_credentials(),
+                None => url.clone(),
+            },
             passwords: args.nats_passwords.clone().map(Passwords),
             replicas: None,
             is_managed: false,
@@ -451,7 +455,7 @@ pub async fn shut_down(directory: &Directory, screen: Screen, children: Children
 
 /// Returns the connection options of a broker user.
 pub fn options(
-    url: &str,
+    url: &BrokerUrl,
     user: &str,
     streams: StreamCount,
     passwords: Option<&Passwords>,

@@ -3,7 +3,7 @@
 use std::{ffi::OsString, fs, path::PathBuf};
 
 use client::{
-    context::{Context, NatsTls, absolute},
+    context::{BrokerUrl, Context, NatsTls, absolute},
     failure::Failure,
 };
 use contracts::ids::WorkspaceId;
@@ -14,7 +14,7 @@ use worker::{Limits, Tls, Worker};
 
 #[derive(Debug, Clone)]
 pub struct WorkerLogin {
-    pub url: String,
+    pub url: BrokerUrl,
     pub user: String,
     /// Absent if the broker has no users.
     pub password_file: Option<PathBuf>,
@@ -47,7 +47,7 @@ impl WorkerLogin {
             client: options.client,
         };
         let worker = Worker::connect_with(
-            &self.url,
+            self.url.reveal(),
             &self.user,
             password.trim_end(),
             Limits::default(),
@@ -71,7 +71,7 @@ impl WorkerLogin {
     pub fn pass_to(&self, command: &mut Command) {
         let file = |path: &Option<PathBuf>| path.clone().map(OsString::from);
         for (name, value) in [
-            (names::NATS_URL, Some(OsString::from(&self.url))),
+            (names::NATS_URL, Some(OsString::from(self.url.reveal()))),
             (names::NATS_USER, Some(OsString::from(&self.user))),
             (
                 names::WORKSPACE,

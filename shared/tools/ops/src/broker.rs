@@ -3,7 +3,7 @@
 use std::{fs, path::PathBuf};
 
 use client::{
-    context::{Context, NatsTls},
+    context::{BrokerUrl, Context, NatsTls},
     failure::Failure,
 };
 use journal::{jetstream::ConnectOptions, layout::StreamCount};
@@ -15,7 +15,7 @@ use crate::users::Passwords;
 pub struct BrokerArgs {
     /// Broker URL [default: from the context]
     #[arg(long = "nats-url", value_name = "URL")]
-    url: Option<String>,
+    url: Option<BrokerUrl>,
     /// Directory with one password file per broker user, as written by `broker-config` [default: from the context]
     #[arg(long = "nats-passwords", value_name = "DIR")]
     passwords: Option<PathBuf>,
@@ -27,7 +27,7 @@ pub struct BrokerArgs {
 #[derive(Debug, Clone)]
 pub struct BrokerSettings {
     /// Empty if no address is known.
-    pub url: String,
+    pub url: BrokerUrl,
     pub tls: NatsTls,
     pub passwords: Option<Passwords>,
     pub streams: StreamCount,
@@ -45,8 +45,11 @@ impl BrokerArgs {
         } else {
             self.tls
         };
-        let context_passwords =
-            context.and_then(|context| context.reader.as_ref()?.password_file.parent());
+        let context_passwords = if self.url.as_ref().is_some_and(BrokerUrl::has_credentials) {
+            None
+        } else {
+            context.and_then(|context| context.reader.as_ref()?.password_file.parent())
+        };
         let streams = context.map_or(1, |context| context.streams);
         BrokerSettings {
             url: self
@@ -66,7 +69,7 @@ impl BrokerArgs {
 impl BrokerSettings {
     /// Returns true if connections are encrypted.
     pub fn is_encrypted(&self) -> bool {
-        !self.url.is_empty() && (self.url.contains("tls://") || !self.tls.is_default())
+        !self.url.is_empty() && (self.url.as_str().contains("tls://") || !self.tls.is_default())
     }
 
     /// Returns a user's connection options, or `None` if there is a password directory but it has no password for

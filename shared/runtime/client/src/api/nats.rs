@@ -36,7 +36,7 @@ impl Nats {
             ))
         })?;
         Ok(Self {
-            url: context.nats_url.clone(),
+            url: context.nats_url.to_string(),
             tls: context.nats_tls.options()?,
             workspace: context.workspace.clone(),
             principal: identity.id.clone(),

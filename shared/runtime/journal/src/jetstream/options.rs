@@ -2,7 +2,7 @@
 
 use std::{net::IpAddr, time::Duration};
 
-use connection::{BrokerTls, is_jwt_credentials};
+use connection::{BrokerTls, BrokerUrl, is_jwt_credentials};
 
 use crate::{broker::Durability, layout::StreamCount};
 
@@ -13,8 +13,7 @@ const APPEND_DEADLINE: Duration = Duration::from_secs(10);
 /// The broker address and the user to connect as.
 #[derive(Clone, PartialEq, Eq)]
 pub struct ConnectOptions {
-    /// One or more comma-separated broker URLs.
-    pub url: String,
+    pub url: BrokerUrl,
     pub user: Option<String>,
     /// A password, or the content of a `.creds` file.
     pub password: Option<String>,
@@ -49,9 +48,9 @@ impl ConnectOptions {
         }
     }
 
-    /// Creates options without credentials. The inbox prefix is `_INBOX_<name>`, which matches the permissions of
-    /// the user with that name.
-    pub fn new(url: impl Into<String>, name: impl Into<String>) -> Self {
+    /// Creates options with only the URL's credentials. The inbox prefix is `_INBOX_<name>`, which matches the
+    /// permissions of the user with that name.
+    pub fn new(url: impl Into<BrokerUrl>, name: impl Into<String>) -> Self {
         let name = name.into();
         Self {
             url: url.into(),
@@ -75,12 +74,12 @@ impl ConnectOptions {
             let is_loopback = host.parse::<IpAddr>().is_ok_and(|it| it.is_loopback());
             host != "localhost" && !is_loopback
         };
-        let mut addresses = self.url.split(',').map(str::trim);
+        let mut addresses = self.url.addresses();
         // JWT credentials are safe without TLS, because their secret seed is never sent.
         let has_password = self
             .password
             .as_deref()
-            .is_some_and(|it| !is_jwt_credentials(it));
+            .map_or(self.url.has_credentials(), |it| !is_jwt_credentials(it));
         has_password && !self.requires_tls() && addresses.any(is_remote)
     }
 

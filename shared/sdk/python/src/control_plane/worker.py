@@ -19,6 +19,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any, TypeAlias, TypeVar
 
+from . import broker_url
 from .client import AsyncControlPlane
 from .errors import ControlPlaneError
 from .flows import Ticket
@@ -132,8 +133,8 @@ class Worker:
     `memory` is the path of a file that preserves call outcomes across restarts. `manifests` are the skills' manifests,
     as files or objects. They are used to validate inputs and look up entry points. The broker address and credentials
     default to CONTROL_PLANE_NATS_URL, CONTROL_PLANE_NATS_USER, CONTROL_PLANE_NATS_PASSWORD_FILE and
-    CONTROL_PLANE_NATS_CA_FILE. `plane` is the client that reports the outcome of accepted calls. It defaults to an
-    `AsyncControlPlane` with default settings.
+    CONTROL_PLANE_NATS_CA_FILE. Without a password, credentials in the URL are used. `plane` is the client that reports
+    the outcome of accepted calls. It defaults to an `AsyncControlPlane` with default settings.
     """
 
     def __init__(
@@ -152,7 +153,7 @@ class Worker:
         self._memory = Memory(memory)
         self._manifests = {manifest["skill"]["key"]: manifest for manifest in map(_manifest, manifests)}
         self._workspace = workspace
-        self._url = url or os.environ.get("CONTROL_PLANE_NATS_URL", "nats://127.0.0.1:4222")
+        self._url = broker_url.parse(url or os.environ.get("CONTROL_PLANE_NATS_URL", "nats://127.0.0.1:4222"))
         self._user = user or os.environ.get("CONTROL_PLANE_NATS_USER", "worker")
         self._password = password
         # A runner sets this, so that its code never handles a call that was planned for other code.
@@ -350,14 +351,18 @@ class Worker:
                 password, credentials = None, path
         if tls is None and (path := os.environ.get("CONTROL_PLANE_NATS_CA_FILE")):
             tls = ssl.create_default_context(cafile=path)
+        user, token = self._user, None
+        if not password and not credentials:
+            user, password, token = self._url.user or user, self._url.password, self._url.token
         return await nats.connect(
-            [address.strip() for address in self._url.split(",")],
-            user=self._user,
+            self._url.addresses,
+            user=user,
             password=password,
+            token=token,
             user_credentials=credentials,
             tls=tls,
             name="worker",
-            inbox_prefix=f"_INBOX_{self._user}",
+            inbox_prefix=f"_INBOX_{user}",
             error_cb=on_error,
             disconnected_cb=on_disconnected,
             reconnected_cb=on_reconnected,

@@ -11,3 +11,4 @@ pub mod operator_mode;
 pub mod replica_files;
 pub mod self_recovery;
 pub mod supervision;
+pub mod url_credentials;

@@ -52,7 +52,7 @@ pub async fn start(setup: &LocalSetup<'_>, children: &mut Children) -> Result<Br
     let url = cluster.start(setup.directory, config, children).await?;
     setup.screen.note("nats-server", &url);
     Ok(Broker {
-        url,
+        url: url.into(),
         passwords: Some(passwords),
         replicas: Some(ServerCount::Three.number()),
         is_managed: true,

@@ -32,7 +32,7 @@ pub async fn start(
     children: &mut Children,
 ) -> Result<(), Failure> {
     let context = &plane.context;
-    let url = context.nats_url.clone();
+    let url = context.nats_url.to_string();
     let workspace = context.workspace.to_string();
     let Some(user) = context.worker.clone() else {
         return Err(Failure::Unsuccessful(

@@ -2,7 +2,10 @@
 
 use std::path::{Path, PathBuf};
 
-use client::{context::NatsTls, failure::Failure};
+use client::{
+    context::{BrokerUrl, NatsTls},
+    failure::Failure,
+};
 use contracts::{
     erasure::Basis,
     ids::{ExecutionId, TaskId, WorkspaceId},
@@ -88,7 +91,7 @@ pub struct Args {
     nats_server: Option<PathBuf>,
     /// Read this broker instead of a data directory, and write an erased backup for you to restore
     #[arg(long, value_name = "URL")]
-    nats_url: Option<String>,
+    nats_url: Option<BrokerUrl>,
     /// Directory with one password file per broker user, as written by `broker-config`
     #[arg(long, value_name = "DIR", requires = "nats_url")]
     nats_passwords: Option<PathBuf>,
@@ -222,7 +225,7 @@ async fn erase_in_directory(args: &Args, screen: Screen) -> Result<Outcome, Fail
     erased
 }
 
-async fn erase_on_broker(args: &Args, url: &str) -> Result<(Outcome, bool), Failure> {
+async fn erase_on_broker(args: &Args, url: &BrokerUrl) -> Result<(Outcome, bool), Failure> {
     let selection = args.selection(None)?;
     let signer = match (&args.checkpoint_key, &args.checkpoint, &args.output) {
         (Some(key), Some(_), Some(_)) => args.signer(&selection, key)?,
@@ -235,7 +238,7 @@ async fn erase_on_broker(args: &Args, url: &str) -> Result<(Outcome, bool), Fail
         }
     };
     let broker = BrokerSettings {
-        url: url.to_owned(),
+        url: url.clone(),
         tls: args.nats_tls.clone(),
         passwords: args.nats_passwords.clone().map(Passwords),
         streams: StreamCount::ONE,

@@ -8,7 +8,10 @@ use std::{
 
 use anyhow::Context as _;
 use auth::principals::Document;
-use client::{context::NatsTls, failure::Failure};
+use client::{
+    context::{BrokerUrl, NatsTls},
+    failure::Failure,
+};
 use contracts::ids::WorkspaceId;
 use edge::config::archive;
 use journal::{
@@ -34,7 +37,7 @@ use terminal::{
 pub struct Args {
     /// Broker URL, or a comma-separated list of URLs
     #[arg(long, value_name = "URL")]
-    nats_url: String,
+    nats_url: BrokerUrl,
     /// Broker user to install as
     #[arg(long, default_value = INSTALLER, value_name = "NAME", requires = "nats_password_file")]
     nats_user: String,

@@ -12,7 +12,10 @@ mod summary;
 use std::{path::PathBuf, sync::Arc};
 
 use audit::verification::replay_with_progress;
-use client::{context::NatsTls, failure::Failure};
+use client::{
+    context::{BrokerUrl, NatsTls},
+    failure::Failure,
+};
 use contracts::{ids::WorkspaceId, time::Timestamp};
 use host::clock::{Ambient as _, System};
 use journal::{
@@ -65,7 +68,7 @@ pub struct Args {
     nats_server: Option<PathBuf>,
     /// Restore into this empty broker instead
     #[arg(long, value_name = "URL")]
-    nats_url: Option<String>,
+    nats_url: Option<BrokerUrl>,
     /// Password directory from `broker-config`
     #[arg(long, value_name = "DIR", requires = "nats_url")]
     nats_passwords: Option<PathBuf>,
@@ -155,7 +158,7 @@ impl Args {
 }
 
 impl Run {
-    async fn restore_to_broker(&mut self, url: String) -> Result<RestoreSummary, Failure> {
+    async fn restore_to_broker(&mut self, url: BrokerUrl) -> Result<RestoreSummary, Failure> {
         let broker = BrokerSettings {
             url,
             tls: self.args.nats_tls.clone(),

@@ -100,7 +100,7 @@ fn print_summary(
         "context": directory.context(),
         "url": context.url,
         "signIn": plane.sign_in,
-        "natsUrl": context.nats_url,
+        "natsUrl": context.nats_url.as_str(),
         "metrics": metrics
             .map(|(service, url)| (service.to_string(), json!(url)))
             .collect::<Map<_, _>>(),

@@ -33,7 +33,7 @@ pub async fn start(
 ) -> Result<(), Failure> {
     let packages = ensure_packages(script, directory, screen).await?;
     let mut env = vec![
-        ("CP_NATS_URL", plane.context.nats_url.clone()),
+        ("CP_NATS_URL", plane.context.nats_url.reveal().to_owned()),
         ("CP_WORKSPACE", plane.context.workspace.to_string()),
     ];
     if let Some(passwords) = &plane.passwords {

@@ -27,6 +27,7 @@ const PYTHON_SDK: Files = embed![
     "README.md",
     "pyproject.toml",
     "src/control_plane/__init__.py",
+    "src/control_plane/broker_url.py",
     "src/control_plane/chunks.py",
     "src/control_plane/client.py",
     "src/control_plane/errors.py",
@@ -58,6 +59,8 @@ const TYPESCRIPT_TEMPLATE: Files = embed![
 const TYPESCRIPT_SDK: Files = embed![
     "typescript",
     "package.json",
+    "dist/broker-url.d.ts",
+    "dist/broker-url.js",
     "dist/client.d.ts",
     "dist/client.js",
     "dist/errors.d.ts",

@@ -3,7 +3,7 @@
 use std::{ffi::OsString, net::SocketAddr, path::PathBuf};
 
 use client::{
-    context::{NatsTls, absolute},
+    context::{BrokerUrl, NatsTls, absolute},
     failure::Failure,
 };
 use contracts::ids::WorkspaceId;
@@ -35,7 +35,7 @@ pub struct Args {
     pub data: PathBuf,
     /// Use the broker at this URL instead of starting one
     #[arg(long, value_name = "URL")]
-    pub nats_url: Option<String>,
+    pub nats_url: Option<BrokerUrl>,
     /// Directory with one password file per user of that broker, as written by `broker-config`
     #[arg(long, value_name = "DIR", requires = "nats_url")]
     pub nats_passwords: Option<PathBuf>,

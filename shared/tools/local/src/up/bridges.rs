@@ -17,6 +17,9 @@ use super::{
 /// The log line that signals that the bridge is ready.
 pub const READY: &str = "the bridge serves";
 
+/// Passes the broker's URL to a bridge. Other users could read its credentials in a command line.
+pub const URL_VARIABLE: &str = "CONTROL_PLANE_BRIDGE_NATS_URL";
+
 /// Reads a bridge file. Relative paths in it are resolved against its directory.
 pub fn read(path: &std::path::Path) -> Result<BridgeFile, Failure> {
     let mut file: BridgeFile = InputText::read_file(path)?.document(&BridgeFile::schema())?;
@@ -60,7 +63,6 @@ pub async fn start(
             "bridge".to_owned(),
             kind(&bridge).to_owned(),
             file.display().to_string(),
-            format!("--nats-url={}", context.nats_url),
             format!("--workspace={}", context.workspace),
         ];
         if let Some(worker) = &context.worker {
@@ -73,9 +75,10 @@ pub async fn start(
         arguments.extend(context.nats_tls.cli_args());
         let name = format!("bridge-{}", index + 1);
         let program = current_executable()?;
+        let url = context.nats_url.clone();
         let spec = ChildSpec::new(directory, &name, ReadinessCheck::Logged(READY), move || {
             let mut command = Command::new(&program);
-            command.args(&arguments);
+            command.args(&arguments).env(URL_VARIABLE, url.reveal());
             command
         });
         let child = children.start_other(spec);

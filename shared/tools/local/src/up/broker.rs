@@ -11,7 +11,7 @@ use std::{
 
 use anyhow::Context as _;
 use auth::principals::Document;
-use client::{failure::Failure, secrets::write_private};
+use client::{context::BrokerUrl, failure::Failure, secrets::write_private};
 use journal::{
     broker::{ACCOUNT, ServerConfig},
     permissions::caller_name,
@@ -82,8 +82,7 @@ pub async fn find(named: Option<&Path>, screen: Screen) -> Result<PathBuf, Failu
 
 /// A running broker.
 pub struct Broker {
-    /// One URL, or a comma-separated list.
-    pub url: String,
+    pub url: BrokerUrl,
     /// The passwords of its users. Absent if it has no users.
     pub passwords: Option<Passwords>,
     /// The required number of replicas of each stream. If `None`, the log keeps its current number.
@@ -170,7 +169,7 @@ pub async fn start(setup: &LocalSetup<'_>, children: &mut Children) -> Result<Br
     let text = format!("{url}, streams {streams}, durability {durability}");
     setup.screen.note("nats-server", &text);
     Ok(Broker {
-        url,
+        url: url.into(),
         passwords: Some(passwords),
         replicas: Some(1),
         is_managed: true,

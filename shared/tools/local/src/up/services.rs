@@ -9,7 +9,11 @@ use std::{
 };
 
 use anyhow::Context as _;
-use client::{api, context::NatsTls, failure::Failure};
+use client::{
+    api,
+    context::{BrokerUrl, NatsTls},
+    failure::Failure,
+};
 use contracts::event::Service;
 use edge::config::{Checkpoints, ProjectLocation, archive, names};
 use gateway::upstreams::Upstreams;
@@ -31,7 +35,7 @@ use super::{
 /// The settings of the services.
 pub struct ServiceSettings<'a> {
     pub directory: &'a Directory,
-    pub nats_url: &'a str,
+    pub nats_url: &'a BrokerUrl,
     pub nats_tls: &'a NatsTls,
     pub streams: StreamCount,
     pub durability: DurabilityLevel,
@@ -230,7 +234,7 @@ fn environment(settings: &ServiceSettings<'_>, instance: Instance) -> Vec<(&'sta
         "off"
     };
     let mut env = vec![
-        (names::NATS_URL, settings.nats_url.to_owned()),
+        (names::NATS_URL, settings.nats_url.reveal().to_owned()),
         (names::STREAMS, settings.streams.get().to_string()),
         (names::DURABILITY, settings.durability.as_str().to_owned()),
         (names::NATS_API, nats_api.to_owned()),

@@ -73,7 +73,7 @@ impl Store {
 
     fn served_at(&self, url: String, directory: &Directory) -> BrokerSettings {
         BrokerSettings {
-            url,
+            url: url.into(),
             tls: NatsTls::default(),
             passwords: Some(Passwords(directory.secrets())),
             streams: self.streams,

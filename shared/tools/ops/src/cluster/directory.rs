@@ -190,7 +190,7 @@ impl Directory {
 
     pub fn broker(&self, definition: &Definition) -> Result<BrokerSettings, Failure> {
         Ok(BrokerSettings {
-            url: definition.nats_url(),
+            url: definition.nats_url().into(),
             tls: NatsTls {
                 ca_file: Some(self.path(CA_CERTIFICATE)),
                 ..NatsTls::default()

@@ -164,7 +164,7 @@ async fn give_to_services(path: &Path) -> anyhow::Result<()> {
 
 async fn has_log(services: &Services) -> Result<bool, Failure> {
     let broker = BrokerSettings {
-        url: services.nats_url.clone(),
+        url: services.nats_url.as_str().into(),
         tls: NatsTls {
             ca_file: Some(CA_CERTIFICATE.into()),
             ..NatsTls::default()

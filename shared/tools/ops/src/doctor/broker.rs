@@ -62,7 +62,7 @@ pub async fn inspect(setup: &Setup) -> Result<Broker, Failure> {
     if setup.broker.url.is_empty() {
         return Ok(Broker::NotConfigured);
     }
-    let url = setup.broker.url.clone();
+    let url = setup.broker.url.to_string();
     let Some(mut options) = setup.broker.options(OPERATOR)? else {
         let cause = format!(
             "the password of the broker user `{OPERATOR}` is not available on this machine"

@@ -68,7 +68,7 @@ pub async fn check(setup: &Setup) -> Vec<Finding> {
     let mut targets: Vec<(&str, Option<&Path>)> =
         urls.map(|url| (url.as_str(), authorities)).collect();
     if setup.broker.is_encrypted() {
-        let addresses = setup.broker.url.split(',').map(str::trim);
+        let addresses = setup.broker.url.addresses();
         targets.extend(addresses.map(|url| (url, setup.broker.tls.ca_file.as_deref())));
     }
     let mut findings = Vec::new();

@@ -221,7 +221,7 @@ async fn a_broker_accepts_renewed_files_and_a_backup_is_never_replaced_by_an_emp
     let mut definition = cluster.definition().unwrap();
     definition.storage = Some(Location::Directory(at.join("storage")));
     let mut broker = cluster.broker(&definition).unwrap();
-    broker.url = server.url().replace("nats:", "tls:");
+    broker.url = server.url().replace("nats:", "tls:").into();
     for is_new in [true, false] {
         let report = Box::pin(create_log(&cluster, &definition, &broker))
             .await
@@ -260,7 +260,7 @@ async fn a_broker_accepts_renewed_files_and_a_backup_is_never_replaced_by_an_emp
         .stdout_has("the original is unaffected");
 
     let empty = start_broker(config).await;
-    broker.url = empty.url().replace("nats:", "tls:");
+    broker.url = empty.url().replace("nats:", "tls:").into();
     let rejected = Box::pin(create_log(&cluster, &definition, &broker))
         .await
         .unwrap_err();

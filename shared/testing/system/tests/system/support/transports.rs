@@ -140,7 +140,7 @@ impl Plane {
             let user = caller_name(&workspace, &id);
             let password_file = world.path("secrets").join(password_file(&user));
             let password = std::fs::read_to_string(&password_file).unwrap();
-            let url = &context.nats_url;
+            let url = context.nats_url.as_str();
             let password = password.trim_end();
             let guest = UserClient::connect(url, &user, password, CALLER_INBOX_PREFIX).await;
             let of_workspace = contexts.entry(key.0.clone()).or_insert_with(|| Context {
@@ -202,7 +202,13 @@ impl Plane {
     pub async fn guest(&self, user: &str, inbox: &str) -> UserClient {
         let file = self.world.path("secrets").join(password_file(user));
         let password = std::fs::read_to_string(file).unwrap();
-        UserClient::connect(&self.context.nats_url, user, password.trim_end(), inbox).await
+        UserClient::connect(
+            self.context.nats_url.as_str(),
+            user,
+            password.trim_end(),
+            inbox,
+        )
+        .await
     }
 
     /// Sends a request over HTTP as a principal of the workspace that `up` created.

@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use client::context::NatsTls;
+use client::context::{BrokerUrl, NatsTls};
 use contracts::ids::WorkspaceId;
 use edge::config::names;
 use local::worker_login::WorkerLogin;
@@ -24,7 +24,7 @@ pub struct BrokerArgs {
 }
 
 impl BrokerArgs {
-    pub fn login(&self, url: String, user: String, workspace: WorkspaceId) -> WorkerLogin {
+    pub fn login(&self, url: BrokerUrl, user: String, workspace: WorkspaceId) -> WorkerLogin {
         WorkerLogin {
             url,
             user,

@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, net::SocketAddr, path::PathBuf};
 
 use clap::builder::BoolishValueParser;
 use client::{
-    context::{Context, NatsTls},
+    context::{BrokerUrl, Context, NatsTls},
     failure::Failure,
 };
 use contracts::{ids::WorkspaceId, shared_state::CREDENTIALS_KEY_VARIABLE};
@@ -85,7 +85,7 @@ pub struct Args {
     address_file: Option<PathBuf>,
     /// Broker URL
     #[arg(long, value_name = "URL", env = names::NATS_URL, hide_env_values = true)]
-    nats_url: String,
+    nats_url: BrokerUrl,
     /// Broker user
     #[arg(long, value_name = "NAME", default_value = GATEWAY, env = names::NATS_USER, hide_env_values = true)]
     nats_user: String,
@@ -101,7 +101,7 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
     let context = Context {
         url: args.api_url.unwrap_or_else(|| url.clone()),
         queries_url: None,
-        nats_url: String::new(),
+        nats_url: BrokerUrl::default(),
         ca_file: args.api_ca,
         cert_file: None,
         key_file: None,

@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use client::failure::Failure;
+use client::{context::BrokerUrl, failure::Failure};
 use contracts::ids::WorkspaceId;
 use edge::config::names;
 use local::{
@@ -30,7 +30,7 @@ pub struct Args {
     state: Option<PathBuf>,
     /// Broker URL [default: that of the context, with its user and certificates]
     #[arg(long, value_name = "URL", env = names::NATS_URL, hide_env_values = true)]
-    nats_url: Option<String>,
+    nats_url: Option<BrokerUrl>,
     /// Broker user that is allowed to serve skills
     #[arg(long, value_name = "NAME", default_value = WORKER, env = names::NATS_USER, hide_env_values = true)]
     nats_user: String,
