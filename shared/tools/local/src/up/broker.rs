@@ -3,7 +3,7 @@
 use std::{
     ffi::OsStr,
     fs, io,
-    net::{IpAddr, Ipv4Addr},
+    net::{IpAddr, Ipv4Addr, SocketAddr},
     path::{Path, PathBuf},
     process::Stdio,
     time::Duration,
@@ -24,7 +24,7 @@ use super::{
     addresses::{self, Component},
     broker_launch::{command, config, store_limit},
     child::{ChildSpec, Children, Reloader, die_with_parent},
-    directory::STORE,
+    directory::{Directory, STORE},
     encryption,
     readiness::{ReadinessCheck, broker_address},
     setup::LocalSetup,
@@ -37,6 +37,10 @@ const VERSION_MIN: (u32, u32) = (2, 12);
 
 /// The oldest nats-server version that preserves all acknowledged writes through a power failure.
 const DURABLE_VERSION_MIN: (u32, u32) = (2, 15);
+
+/// What nats-server logs if it cannot listen, and how often it is then started.
+const ADDRESS_IN_USE: &str = "address already in use";
+const START_ATTEMPTS: usize = 3;
 
 /// The advice shown when the specified nats-server is unusable.
 const UNUSABLE_ADVICE: &str =
@@ -131,38 +135,30 @@ pub async fn start(setup: &LocalSetup<'_>, children: &mut Children) -> Result<Br
     migrate_streams(&store)?;
     let staging = Staging::locate(&store, &directory.run(), settings.stream_count()?);
     let key = encryption::prepare(setup, &binary, &store, children).await?;
-    let loopback = IpAddr::V4(Ipv4Addr::LOCALHOST);
-    let reserved =
-        addresses::listen(directory, Component::Broker, loopback, None, setup.screen).await?;
-    let address = reserved
-        .local_addr()
-        .context("cannot determine the listen address")?;
-    let config = ServerConfig {
-        listen: address.to_string(),
+    let mut config = ServerConfig {
         encrypts_store: key.is_some(),
         ..config(setup, &passwords, &store)?
     };
-    drop(reserved);
-    let text = config.render_with_store_limit(store_limit(&directory.broker()));
-    write_private(&config_file, text.as_bytes())
-        .context("cannot write the broker's configuration")?;
-    let run = directory.run();
-    let readiness = ReadinessCheck::Broker { run: run.clone() };
-    let file = config_file.clone();
-    let command = move || {
-        // If this fails, the previous limit still applies.
-        let _ = update_store_limit(&config_file, &store);
-        let mut command = command(&binary, &config_file, &run);
-        command.envs(key.as_ref().map(StoreKey::variable));
-        command
+    let mut attempts = 1;
+    let reloader = loop {
+        config.listen = free_address(setup).await?.to_string();
+        let text = config.render_with_store_limit(store_limit(&directory.broker()));
+        write_private(&config_file, text.as_bytes())
+            .context("cannot write the broker's configuration")?;
+        let spec = child_spec(directory, binary.clone(), config_file.clone(), key.clone());
+        let child = children.start_broker(spec);
+        match child.ready().await {
+            Ok(()) => break child.reloader(),
+            // Another process can take the port before the broker listens on it.
+            Err(Failure::Unsuccessful(log))
+                if log.contains(ADDRESS_IN_USE) && attempts < START_ATTEMPTS =>
+            {
+                children.remove_last_broker().await;
+                attempts += 1;
+            }
+            Err(failure) => return Err(failure),
+        }
     };
-    let spec = ChildSpec {
-        store: Some(directory.broker()),
-        ..ChildSpec::new(directory, "nats-server", readiness, command)
-    };
-    let child = children.start_broker(spec);
-    child.ready().await?;
-    let reloader = child.reloader();
     let url = broker_address(&directory.run())?;
     let streams = settings.streams;
     let durability = settings.durability.as_str();
@@ -176,10 +172,47 @@ pub async fn start(setup: &LocalSetup<'_>, children: &mut Children) -> Result<Br
         staging: (settings.durability == DurabilityLevel::Disk).then_some(staging),
         live_config: Some(LiveConfig {
             config,
-            file,
+            file: config_file,
             reloader,
         }),
     })
+}
+
+async fn free_address(setup: &LocalSetup<'_>) -> anyhow::Result<SocketAddr> {
+    let loopback = IpAddr::V4(Ipv4Addr::LOCALHOST);
+    let listener = addresses::listen(
+        setup.directory,
+        Component::Broker,
+        loopback,
+        None,
+        setup.screen,
+    )
+    .await?;
+    listener
+        .local_addr()
+        .context("cannot determine the listen address")
+}
+
+fn child_spec(
+    directory: &Directory,
+    binary: PathBuf,
+    config_file: PathBuf,
+    key: Option<StoreKey>,
+) -> ChildSpec {
+    let store = directory.root().join(STORE);
+    let run = directory.run();
+    let readiness = ReadinessCheck::Broker { run: run.clone() };
+    let command = move || {
+        // If this fails, the previous limit still applies.
+        let _ = update_store_limit(&config_file, &store);
+        let mut command = command(&binary, &config_file, &run);
+        command.envs(key.as_ref().map(StoreKey::variable));
+        command
+    };
+    ChildSpec {
+        store: Some(directory.broker()),
+        ..ChildSpec::new(directory, "nats-server", readiness, command)
+    }
 }
 
 /// The configuration of the running broker.

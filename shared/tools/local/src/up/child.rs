@@ -169,6 +169,14 @@ impl Children {
         self.brokers.push_mut(child)
     }
 
+    /// Stops supervising the broker that was started last.
+    pub async fn remove_last_broker(&mut self) {
+        if let Some(child) = self.brokers.pop() {
+            child.stop.cancel();
+            let _ = child.task.await;
+        }
+    }
+
     pub fn start_other(&mut self, spec: ChildSpec) -> &Child {
         let child = self.start(spec);
         self.others.push_mut(child)

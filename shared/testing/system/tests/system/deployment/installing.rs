@@ -127,6 +127,27 @@ async fn up_runs_on_a_broker_configured_with_broker_config() {
 }
 
 #[tokio::test]
+async fn the_broker_starts_again_if_its_port_is_taken_at_the_last_moment() {
+    let taken = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let port = taken.local_addr().unwrap().port();
+    let directory = directory();
+    let file = directory.path().join("nats-server");
+    let real = testkit::nats::server_binary().display();
+    let script = format!(
+        "#!/bin/sh\n\
+         [ \"$1\" != --version ] && mkdir \"$0.tried\" 2>/dev/null && set -- \"$@\" --port {port}\n\
+         exec '{real}' \"$@\"\n"
+    );
+    fs::write(&file, script).unwrap();
+    fs::set_permissions(&file, fs::Permissions::from_mode(0o700)).unwrap();
+
+    let world = World::up_with(&["--nats-server", file.to_str().unwrap()]).await;
+    world.run_hello();
+    let log = fs::read_to_string(world.path("logs/nats-server.log")).unwrap();
+    assert_eq!(log.matches("address already in use").count(), 1, "{log}");
+}
+
+#[tokio::test]
 async fn an_unusable_nats_server_is_rejected_with_advice() {
     let directory = directory();
     let file = directory.path().join("nats-server");
