@@ -81,12 +81,7 @@ pub fn parse_binary<'a>(
             continue;
         };
         let path = format!("/{name}");
-        let text = std::str::from_utf8(value).ok().and_then(|text| {
-            let text = unquote(text);
-            let decoded = percent_decode_str(&text).decode_utf8();
-            decoded.ok().map(Cow::into_owned)
-        });
-        let Some(text) = text else {
+        let Some(text) = decode_header(value) else {
             let message = "must be percent-encoded UTF-8".to_owned();
             findings.push(finding(&path, INVALID_VALUE, message));
             continue;
@@ -100,6 +95,13 @@ pub fn parse_binary<'a>(
     attributes.remove("datacontenttype");
     let data = object(data, "/data", &mut findings);
     build_event(&attributes, data, findings)
+}
+
+/// Decodes the value of an attribute in binary mode.
+pub fn decode_header(value: &[u8]) -> Option<String> {
+    let text = unquote(std::str::from_utf8(value).ok()?);
+    let decoded = percent_decode_str(&text).decode_utf8();
+    decoded.ok().map(Cow::into_owned)
 }
 
 /// The supported attributes. All others are ignored.
@@ -183,7 +185,7 @@ fn attribute(name: &str) -> Option<String> {
     is_attribute.then(|| rest.to_ascii_lowercase())
 }
 
-fn is_printable(text: &str, chars_max: usize) -> bool {
+pub fn is_printable(text: &str, chars_max: usize) -> bool {
     (1..=chars_max).contains(&text.chars().count()) && !text.contains(char::is_control)
 }
 

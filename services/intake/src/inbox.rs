@@ -1,6 +1,6 @@
 //! Durable inboxes. The broker retains intents published as `CloudEvents` until intake consumes them, even while
-//! intake is down. A message is acknowledged once its intent or its rejection is stored. It is retried after a
-//! transient error.
+//! intake is down. A message is acknowledged once its intent is stored, or its rejection and the
+//! outcome that reports it. It is retried after a transient error.
 //!
 //! Each workspace has its own inbox and connection, so a message that breaks the connection does not block other
 //! workspaces.
@@ -8,12 +8,16 @@
 //! INVARIANT: the broker lets a principal publish only on its own subject, so the subject identifies the sender. If
 //! the broker does not require authentication, nothing is consumed.
 
+mod duplicates;
+mod refusal;
+
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::{Arc, Mutex, MutexGuard, PoisonError},
     time::Duration,
 };
 
+use cloudevents::Event;
 use compiler::input::invalid;
 use contracts::{
     ids::WorkspaceId,
@@ -28,7 +32,7 @@ use host::observe;
 use journal::{
     delivery::{ACK_WAIT, Delivery, Message, OutstandingCounter, Purpose},
     format_error_chain,
-    inbox::{InboxRejection, is_valid_header, sender},
+    inbox::{is_valid_header, sender},
     jetstream::{ConnectError, ConnectOptions, Inbox},
     stored::Raw,
 };
@@ -39,6 +43,7 @@ use telemetry::{
 };
 use tokio::{sync::Semaphore, task::JoinSet, time::sleep};
 
+use self::{duplicates::Duplicates, refusal::refuse};
 use crate::{
     cloud_event,
     event::{self, RequestTrace},
@@ -60,6 +65,9 @@ const RECONNECT_AFTER: Duration = Duration::from_secs(1);
 /// The polling interval for new workspaces and inboxes. Intake is not notified when they are created.
 const POLL_INTERVAL: Duration = Duration::from_secs(15);
 
+/// How often the file that pauses the inboxes is checked, during the start.
+const PAUSE_CHECK_INTERVAL: Duration = Duration::from_millis(100);
+
 /// Consumes published intents until shutdown. Without `options`, only waits for shutdown.
 pub(crate) async fn run(
     options: Option<ConnectOptions>,
@@ -70,6 +78,11 @@ pub(crate) async fn run(
         shutdown.cancelled().await;
         return Ok(());
     };
+    if let Some(file) = edge::config::inbox_pause_file() {
+        while file.exists() && !shutdown.is_cancelled() {
+            sleep(PAUSE_CHECK_INTERVAL).await;
+        }
+    }
     let held = Arc::new(HeldMessages::default());
     let unacknowledged = {
         let held = Arc::clone(&held);
@@ -206,6 +219,7 @@ impl Shared {
         self.held.lock().insert(workspace.clone(), messages);
         tracing::info!(%workspace, "consuming intents from the inbox");
         let mut workers = JoinSet::new();
+        let mut duplicates = Duplicates::default();
         let shutdown = &intake.host.shutdown;
         loop {
             let has_room = workers.len() < WORKSPACE_CONCURRENCY_MAX;
@@ -224,7 +238,15 @@ impl Shared {
                     observe::record_delivery(&self.metrics, &delivery);
                     let shared = Arc::clone(self);
                     let inbox = Arc::clone(&inbox);
-                    workers.spawn(async move { shared.process(&inbox, &delivery).await });
+                    let Message::Inbox { raw, .. } = delivery.message.as_ref() else {
+                        continue;
+                    };
+                    let event = parse_event(raw);
+                    let mut turn = duplicates.enter(event.as_ref().ok());
+                    workers.spawn(async move {
+                        turn.wait().await;
+                        shared.process(&inbox, &delivery, event).await;
+                    });
                 }
             }
         }
@@ -243,7 +265,7 @@ fn is_missing_error(error: &anyhow::Error) -> bool {
 /// Removes messages that no client can parse, because every delivery of one would close the connection.
 async fn remove_unparsable(intake: &Intake, inbox: &Inbox) -> anyhow::Result<()> {
     for unparsable in inbox.find_unparsable().await? {
-        store_rejection(
+        refuse(
             intake,
             inbox,
             unparsable.sequence,
@@ -263,25 +285,6 @@ fn invalid_headers() -> Problem {
     )
 }
 
-async fn store_rejection(
-    intake: &Intake,
-    inbox: &Inbox,
-    sequence: u64,
-    raw: &Raw,
-    problem: Problem,
-) -> Result<(), journal::Unavailable> {
-    // The message must not be logged. It is stored where only operators can read it.
-    tracing::warn!(
-        subject = raw.subject,
-        sequence,
-        code = %problem.code,
-        "inbox message rejected"
-    );
-    edge::access::record_inbox_rejection(&intake.host, sender(&raw.subject), &problem);
-    let rejection = InboxRejection::new(sequence, raw, problem, intake.host.now());
-    inbox.store_rejection(&rejection).await
-}
-
 /// The maximum number of delivery attempts for a message from an unknown sender. Retrying helps because the broker
 /// may learn of a new principal shortly before intake does. `INTERNAL_ERROR_ATTEMPTS_MAX` is the limit for internal
 /// errors, which may or may not be transient.
@@ -299,7 +302,7 @@ fn should_retry(problem: &Problem, delivered: u64) -> bool {
 }
 
 impl Shared {
-    async fn process(&self, inbox: &Inbox, delivery: &Delivery) {
+    async fn process(&self, inbox: &Inbox, delivery: &Delivery, event: Result<Event, Problem>) {
         let Message::Inbox { sequence, raw } = delivery.message.as_ref() else {
             return;
         };
@@ -307,24 +310,25 @@ impl Shared {
         let _permit = self.permits.acquire().await;
         let intake = &self.intake;
         let handle = &delivery.handle;
-        let settled = match self.submit(raw).await {
+        let times = u32::try_from(delivery.delivery_count)
+            .unwrap_or(u32::MAX)
+            .min(10);
+        let wait = RETRY_AFTER.saturating_mul(1 << times.saturating_sub(1));
+        let wait = wait.min(RETRY_AFTER_MAX);
+        let settled = match self.submit(raw, event).await {
             Ok(()) => handle.ack().await,
             Err(problem) if should_retry(&problem, delivery.delivery_count) => {
-                let times = u32::try_from(delivery.delivery_count)
-                    .unwrap_or(u32::MAX)
-                    .min(10);
-                let wait = RETRY_AFTER.saturating_mul(1 << times.saturating_sub(1));
                 tracing::debug!(code = %problem.code, times, "inbox message will be retried");
-                handle.retry_later(wait.min(RETRY_AFTER_MAX)).await
+                handle.retry_later(wait).await
             }
-            Err(problem) => match store_rejection(intake, inbox, *sequence, raw, problem).await {
+            Err(problem) => match refuse(intake, inbox, *sequence, raw, problem).await {
                 Ok(()) => handle.ack().await,
                 Err(error) => {
                     tracing::warn!(
                         reason = format_error_chain(&error),
                         "cannot store the rejection yet"
                     );
-                    handle.retry_later(RETRY_AFTER).await
+                    handle.retry_later(wait).await
                 }
             },
         };
@@ -337,7 +341,7 @@ impl Shared {
         }
     }
 
-    async fn submit(&self, raw: &Raw) -> Result<(), Problem> {
+    async fn submit(&self, raw: &Raw, event: Result<Event, Problem>) -> Result<(), Problem> {
         let (workspace, principal) = sender(&raw.subject).ok_or_else(|| {
             Problem::new(Code::NotFound, "the subject does not identify a principal")
         })?;
@@ -350,20 +354,19 @@ impl Shared {
             .admit(&Caller::preauthenticated(Preauthenticated(identity)))
             .await
             .map_err(|rejection| rejection.problem().clone())?;
-        let event = parse_event(raw)?;
         let traceparent = header(raw, "traceparent").filter(|text| is_well_formed(text));
         let trace = RequestTrace {
             traceparent: traceparent.map(str::to_owned),
             tracestate: traceparent.and_then(|_| tracestate(header(raw, "tracestate"))),
             has_own_span: false,
         };
-        event::submit(intake, &admitted.principal, &trace, event).await?;
+        event::submit(intake, &admitted.principal, &trace, event?).await?;
         Ok(())
     }
 }
 
 /// Parses a message as an event. A message without headers is in structured mode.
-fn parse_event(raw: &Raw) -> Result<cloudevents::Event, Problem> {
+fn parse_event(raw: &Raw) -> Result<Event, Problem> {
     // The client library accepts some invalid headers. Reject them with the same error that `remove_unparsable`
     // stores.
     if !(raw.headers.iter()).all(|(name, value)| is_valid_header(name, value)) {

@@ -26,9 +26,10 @@ use contracts::{
 };
 use edge::http::{HttpRejection, fallback};
 use flate2::{Compression, read::GzEncoder};
+use host::mutex::lock;
 use rust_embed::{Embed, EmbeddedFile};
 
-use crate::{api::method_not_allowed, mutex::lock, query_response::matches_etag};
+use crate::{api::method_not_allowed, query_response::matches_etag};
 
 const DOCUMENT: &str = "index.html";
 

@@ -283,6 +283,7 @@ fn migrations() -> Migrator {
         "0025_summaries",
         "0026_erasures",
         "0027_caller_requests",
+        "0028_outcomes",
     ];
     let migrations = (1..).zip(files).map(|(version, (name, sql))| {
         Migration::new(

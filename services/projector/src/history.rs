@@ -7,6 +7,7 @@ use contracts::{
     time::Timestamp,
 };
 use domain::execution::Corruption;
+use host::incident::FORKED;
 use host::incident::POISON;
 use journal::{
     history::HistoryError,
@@ -24,8 +25,6 @@ pub struct HistoryBreak {
 
 /// Incident codes. The other services use the same codes, so that one failure produces one incident.
 pub const CORRUPT: &str = "AGGREGATE_CORRUPT";
-pub const FORKED: &str = "LOG_FORKED";
-
 impl HistoryBreak {
     pub fn fault(recorded: &RecordedEvent, fault: &HistoryError) -> Self {
         Self {

@@ -1,8 +1,9 @@
 //! The projector, which builds a SQL read model from the log and serves queries from both.
 //!
 //! Individual executions are folded directly from the log. Lists come from SQL and report the log position they
-//! reflect. The projector decides only what to erase, and has no state that is not in the log, so the database
-//! can be deleted and rebuilt at any time. It also runs the optional PostgreSQL projection of [`warehouse`].
+//! reflect. The projector decides nothing, and its database has no state that is not in the log, so it can be
+//! deleted and rebuilt at any time. Its process also runs the [`keeper`], and the optional PostgreSQL projection of
+//! [`warehouse`].
 //!
 //! * [`projection`]: applying each event in the log to the read model exactly once
 //! * [`history`], [`folds`]: checking histories and folding them into states
@@ -13,28 +14,22 @@
 //! * `search_index`: lets an erasure search skip most of the log
 //! * [`excerpt`]: truncated inputs for lists
 //! * [`read_position`]: waiting for a log position
-//! * [`archiver`]: sealing and purging events that have left the log's live window
-//! * `backup`: the continuous backup to the storage
-//! * [`eraser`]: erasing requested and expired data
-//! * [`store`]: broker storage usage
 //! * [`ownership`], [`payload_access`]: which executions and payloads a caller can see
 //! * `secrets`: loads the secrets that views mask
-//! * [`limiter`]: concurrency limits; `mutex`: locks that ignore poisoning
+//! * [`limiter`]: concurrency limits
 //! * [`workers`]: whether a worker is connected for a skill; `check_ins`: the reports of runners and replicas
 //! * `external_planners`: whether an external planner is connected
 //! * [`api`], [`query`], [`log`], [`query_response`]: HTTP queries; `query_context`: their shared state
 //! * [`console`]: the web console's files
 //! * [`feed`]: live feeds of executions, workspaces and approvals
+//! * `outcomes`, `views`: what publishers and dashboards receive over NATS
 
 pub mod api;
-pub mod archiver;
-mod backup;
 mod check_ins;
 mod comparisons;
 pub mod console;
 pub mod database;
 pub mod effects;
-pub mod eraser;
 pub mod excerpt;
 mod external_planners;
 pub mod feed;
@@ -45,7 +40,7 @@ pub mod limiter;
 pub mod log;
 mod measures;
 mod mixed_batch;
-mod mutex;
+mod outcomes;
 mod outdated;
 mod ownership;
 pub mod payload_access;
@@ -57,8 +52,8 @@ pub mod read_position;
 mod search_index;
 mod search_terms;
 mod secrets;
-mod store;
 mod summaries;
+mod views;
 pub mod workers;
 
 use std::sync::Arc;
@@ -75,11 +70,12 @@ use edge::{
     serve::Work,
     session::{self, Encryption},
 };
+use futures::future::OptionFuture;
 use host::process::Host;
+use keeper::{Keeper, index::Index};
 
 use crate::{
     database::{Database, read::Reader},
-    eraser::Eraser,
     feed::Feeds,
     limiter::QueryLimiter,
     projection::Projection,
@@ -93,7 +89,6 @@ use crate::{
 /// Starts the projector.
 pub async fn start(host: Arc<Host>, config: Config) -> anyhow::Result<Work> {
     let api_options = config.api_options(Service::Projector);
-    let archiver_options = config.archiver_options();
     let signer = query::evidence::load_signer(&config.checkpoints)?;
     let principals = config.principals()?.with_log(Arc::clone(&host)).await;
     let encryption = Encryption::of(&config);
@@ -102,7 +97,7 @@ pub async fn start(host: Arc<Host>, config: Config) -> anyhow::Result<Work> {
         .map(|url| warehouse::Projection::new(Arc::clone(&host), url.reveal()))
         .transpose()
         .with_context(|| format!("cannot use the file in `{}`", names::POSTGRES_URL_FILE))?;
-    let url = config.database_url.with_context(|| {
+    let url = config.database_url.clone().with_context(|| {
         format!(
             "no database is configured: set `{}` to `sqlite://<path>`",
             names::DATABASE_URL
@@ -129,28 +124,18 @@ pub async fn start(host: Arc<Host>, config: Config) -> anyhow::Result<Work> {
     let projection = projection.with_comparisons(queue);
     // It ends with the projection, which owns its queue.
     tokio::spawn(comparing);
-    let eraser = Eraser::new(
-        Arc::clone(&host),
-        &config.archive,
-        query::evidence::load_signer(&config.checkpoints)?,
-        reader.clone(),
-        positions.clone(),
-        projection.scrubbed(),
-    )?;
-    let eraser_status = eraser.status();
-    let (reporter, backup) = backup::Reporter::new(config.archive.prints_reports);
-    let archiving = archiver::run(
-        Arc::clone(&host),
-        archiver_options,
-        positions.clone(),
-        eraser,
-        reporter,
-    );
+    let index = Index {
+        lookups: Arc::new(reader.clone()),
+        positions: positions.clone(),
+        scrubbed: projection.scrubbed(),
+    };
+    let tombstone_signer = query::evidence::load_signer(&config.checkpoints)?;
+    let keeper = Keeper::new(Arc::clone(&host), &config, tombstone_signer, index)?;
     if let Some(postgres) = postgres {
         // Nothing waits for this task, so PostgreSQL cannot delay queries, archiving or shutdown.
         tokio::spawn(postgres.run(positions.clone()));
     }
-    let check_ins = check_ins::CheckIns::new(principals.seal(), backup);
+    let check_ins = check_ins::CheckIns::new(principals.seal(), keeper.backup_report());
     let authenticator =
         Authenticator::new(principals, Limits::default(), Arc::clone(&host.ambient));
     let api = Arc::new(Api {
@@ -164,7 +149,7 @@ pub async fn start(host: Arc<Host>, config: Config) -> anyhow::Result<Work> {
         workers: Workers::default(),
         check_ins,
         signer,
-        eraser_status,
+        eraser_status: keeper.erasure_status(),
         limiter: QueryLimiter::new(api::QUERY_LIMITS),
     });
     let routes = api::routes(Arc::clone(&api));
@@ -172,21 +157,30 @@ pub async fn start(host: Arc<Host>, config: Config) -> anyhow::Result<Work> {
         .merge(session::routes(Arc::clone(&authenticator), encryption));
     let browser_routes = instrument_routes(browser_routes, &host);
     let over_nats = micro::run(
-        api_options,
+        api_options.clone(),
         host,
         authenticator,
         routes.clone(),
         Kind::Query,
     );
+    let view_routes = api_options.is_some().then(|| routes.clone());
     Ok(Work {
         routes: routes.merge(browser_routes),
         task: tokio::spawn(async move {
-            let archiving = async {
+            let background = async {
                 let progress = api.feeds.progress.receive(&api.host);
-                tokio::join!(archiving, progress, check_ins::serve(&api));
+                let outcomes = outcomes::run(&api, api_options);
+                let views = OptionFuture::from(view_routes.map(|it| views::run(&api, it)));
+                tokio::join!(
+                    keeper.run(),
+                    progress,
+                    check_ins::serve(&api),
+                    outcomes,
+                    views
+                );
                 Ok(())
             };
-            tokio::try_join!(projection.run(), over_nats, archiving)?;
+            tokio::try_join!(projection.run(), over_nats, background)?;
             Ok(())
         }),
     })

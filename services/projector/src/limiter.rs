@@ -14,12 +14,11 @@ use contracts::{
     problem::{Code, Problem},
 };
 use host::invariant;
+use host::mutex::lock;
 use tokio::{
     sync::{OwnedSemaphorePermit, Semaphore},
     time::timeout,
 };
-
-use crate::mutex::lock;
 
 /// How long a query waits for a slot. Most queries take milliseconds.
 const ACQUIRE_TIMEOUT: Duration = Duration::from_secs(10);

@@ -5,11 +5,12 @@ use std::sync::Arc;
 use domain::evidence::checkpoint::CheckpointSigner;
 use edge::http::admission::Authenticator;
 use host::process::Host;
+use keeper::ErasureStatus;
 
 use crate::{
-    check_ins::CheckIns, database::read::Reader, eraser::status::Status, feed::Feeds,
-    limiter::QueryLimiter, query::policy::engines::Engines, read_position::ReadPosition,
-    search_index::SearchIndex, workers::Workers,
+    check_ins::CheckIns, database::read::Reader, feed::Feeds, limiter::QueryLimiter,
+    query::policy::engines::Engines, read_position::ReadPosition, search_index::SearchIndex,
+    workers::Workers,
 };
 
 /// The state shared by all queries.
@@ -25,6 +26,6 @@ pub struct Api {
     pub check_ins: CheckIns,
     /// The signer of the log's checkpoints, if one is configured.
     pub signer: Option<CheckpointSigner>,
-    pub eraser_status: Arc<Status>,
+    pub eraser_status: Arc<ErasureStatus>,
     pub limiter: QueryLimiter,
 }

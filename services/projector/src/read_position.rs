@@ -13,10 +13,9 @@ use contracts::{
     position::{Position, Positions, StreamId},
     problem::{Code, Problem},
 };
+use host::mutex::lock;
 use tokio::sync::{Notify, watch};
 use tokio_util::sync::CancellationToken;
-
-use crate::mutex::lock;
 
 /// How long a query waits for the read model to reach the caller's position. The projection normally lags by
 /// milliseconds; a longer lag means that the read model is being rebuilt.
@@ -150,6 +149,29 @@ impl ReadPosition {
         let mut positions = self.positions.clone();
         // It fails only once the projection has stopped.
         let _ = positions.wait_for(|now| now.covers(wanted)).await;
+    }
+
+    /// Returns the position of the read model.
+    pub fn current(&self) -> Positions {
+        self.positions.borrow().clone()
+    }
+
+    /// Waits without a limit until the read model is past `seen` in any stream. Cancel-safe.
+    pub async fn past(&self, seen: &Positions) {
+        let mut positions = self.positions.clone();
+        if positions.wait_for(|now| !seen.covers(now)).await.is_err() {
+            // The projection has stopped, so the process is exiting.
+            std::future::pending::<()>().await;
+        }
+    }
+
+    /// Waits without a limit until the read model has a catalog event after `sequence`. Cancel-safe.
+    pub async fn past_catalogue(&self, sequence: u64) {
+        let mut positions = self.positions.clone();
+        let is_past = |now: &Positions| now.get(StreamId::Catalogue) > sequence;
+        if positions.wait_for(is_past).await.is_err() {
+            std::future::pending::<()>().await;
+        }
     }
 
     /// Returns true if the read model has already reached `wanted`.

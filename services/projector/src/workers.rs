@@ -5,14 +5,13 @@ use std::{sync::Mutex, time::Duration};
 
 use compiler::skills::{EntryPoint, InstalledSkill};
 use contracts::{ids::WorkspaceId, subject::changed_tool_token};
+use host::mutex::lock;
 use journal::{
     Journal,
     presence::{SubscriptionStatus, query_subscribers},
     request::skill_subject,
 };
 use tokio::time::Instant;
-
-use crate::mutex::lock;
 
 /// The delay before querying an unresponsive broker again. Without it, every list request would wait for the
 /// broker.

@@ -376,7 +376,7 @@ pub async fn broker_with(tls: Option<ServerTls>) -> NatsServer {
     );
     let callers = everybody().principals.into_iter().map(|principal| {
         let name = permissions::caller_name(&principal.workspace, &principal.id);
-        User::caller(
+        journal::broker::Caller::new(
             &principal.workspace,
             &principal.id,
             format!("{name}-password"),

@@ -2,7 +2,9 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use contracts::{ids::ExecutionId, problem::Code, subject::AggregateId};
+use contracts::{
+    caller::CALLER_INBOX_PREFIX, ids::ExecutionId, problem::Code, subject::AggregateId,
+};
 use domain::execution::{
     Execution,
     intake::{SubmissionEndpoint, keyed_id},
@@ -10,7 +12,6 @@ use domain::execution::{
 use edge::config::names;
 use journal::{
     Streams as _, history::ReadConsistency, inbox::InboxRejection, jetstream::JetStreamJournal,
-    permissions::CALLER_INBOX_PREFIX,
 };
 use serde_json::json;
 use testkit::{time::soon, user_client::UserClient};

@@ -3,9 +3,8 @@
 use std::{collections::BTreeMap, sync::Mutex, time::Duration};
 
 use contracts::{canonical::Digest, ids::WorkspaceId, runner::CHECK_IN_INTERVAL};
+use host::mutex::lock;
 use tokio::time::Instant;
-
-use crate::mutex::lock;
 
 /// A process is forgotten once it has missed two check-ins.
 const REPORT_LIFETIME: Duration = Duration::from_secs(25);

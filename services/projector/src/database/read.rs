@@ -5,6 +5,7 @@
 //! * [`incidents`]: failures that require an operator's attention
 //! * [`events`]: a workspace's stored events, paginated
 //! * [`evidence`]: the streams' Merkle roots and proofs
+//! * [`outcomes`]: the outcomes that are due to a publisher
 //! * [`schedules`]: schedules and their last runs
 //! * `similar`: the steps that are similar to a pending one
 //! * [`stored`]: ranges of a stream, exactly as stored
@@ -36,6 +37,7 @@ pub mod evidence;
 pub mod executions;
 pub mod expired;
 pub mod incidents;
+pub mod outcomes;
 pub mod overview;
 pub mod principals;
 pub mod schedules;

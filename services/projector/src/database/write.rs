@@ -3,6 +3,7 @@
 //! * `erasure`, `word_index`: removing erased histories
 //! * `execution`: the auxiliary tables of an execution
 //! * `incident`: incidents
+//! * `outcome`: the outcomes for publishers
 //! * `schedule`: schedules
 
 use std::{
@@ -33,6 +34,7 @@ mod budget;
 mod erasure;
 mod execution;
 mod incident;
+mod outcome;
 mod schedule;
 mod task;
 mod word_index;

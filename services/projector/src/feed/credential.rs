@@ -8,9 +8,10 @@ use std::{
 use auth::principals::{CREDENTIAL_HEADERS, Principal};
 use axum::http::HeaderMap;
 use edge::http::admission::Authenticator;
+use host::mutex::lock;
 use tokio::time::Instant;
 
-use crate::{mutex::lock, query_context::Api};
+use crate::query_context::Api;
 
 /// The interval between checks on an idle feed. Such a feed ends at most this long after its credential is revoked.
 pub const CHECK_EVERY: Duration = Duration::from_secs(5);

@@ -6,10 +6,10 @@ use std::{
     time::Duration,
 };
 
+use host::mutex::lock;
 use tokio::{task::AbortHandle, time::sleep};
 
 use super::{slots::PagePermit, watch::FellBehind};
-use crate::mutex::lock;
 
 /// The time limit for a client to consume a whole page. A connection that reads nothing can stay open for this
 /// long, while an active client consumes a page in milliseconds. Without the limit, a stalled client would hold

@@ -11,14 +11,13 @@ use contracts::{
     progress::{PROGRESS_BYTES_MAX, StepProgress},
     subject::{AggregateId, PROGRESS_ROOT},
 };
+use host::mutex::lock;
 use host::process::Host;
 use journal::{erased::Hidden, format_error_chain};
 use tokio::sync::broadcast::{
     self,
     error::{RecvError, TryRecvError},
 };
-
-use crate::mutex::lock;
 
 /// The number of recent reports to keep. A step can start before its caller has opened the feed, so a new client
 /// first receives its execution's recent reports.

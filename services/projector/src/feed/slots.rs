@@ -12,13 +12,11 @@ use contracts::{
     ids::{PrincipalId, WorkspaceId},
     problem::{Code, Problem},
 };
+use host::mutex::lock;
 use telemetry::metrics::{Metrics, requests::InFlight};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-use crate::{
-    limiter::{permit, shared_semaphore},
-    mutex::lock,
-};
+use crate::limiter::{permit, shared_semaphore};
 
 /// The maximum number of open feeds across all callers.
 const FEEDS_MAX: usize = 512;

@@ -19,10 +19,11 @@ use contracts::{
     record::RecordedEvent,
     subject::AggregateId,
 };
+use host::mutex::lock;
 use journal::erased::Hidden;
 use tokio::sync::Notify;
 
-use crate::{database::rows::StateAfterEvent, mutex::lock};
+use crate::database::rows::StateAfterEvent;
 
 /// The maximum number of events queued for one client, which is more than one batch can contain.
 const QUEUED_EVENTS_MAX: usize = 1024;

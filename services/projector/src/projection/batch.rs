@@ -44,7 +44,7 @@ use crate::{
     feed::parameters::APPROVAL_EVENTS,
     folds::{Fold, FoldState, Folds, retained_size},
     history::{self, HistoryBreak},
-    outdated, secrets,
+    outcomes, outdated, secrets,
 };
 
 impl Model {
@@ -238,6 +238,7 @@ impl<'e> Batch<'_, 'e> {
         fold.bytes += bytes;
         fold.retained_bytes += retained_size(&recorded.event, bytes);
         fold.sequence = entry.position.sequence;
+        let before = fold.state.valid_state().and_then(outcomes::Stage::of);
         let (fold_state, broken) = match mem::replace(&mut fold.state, FoldState::Corrupt) {
             FoldState::Intact(state) => apply_event(state, recorded),
             FoldState::Corrupt => (FoldState::Corrupt, None),
@@ -254,6 +255,12 @@ impl<'e> Batch<'_, 'e> {
             }
             Some(_) | None => None,
         };
+        let state = fold.state.valid_state();
+        let publisher = state.and_then(|it| outcomes::due_to(it, &recorded.event, before.as_ref()));
+        if let Some(publisher) = publisher.cloned() {
+            let position = entry.position;
+            self.write.outcome(&publisher, position, recorded).await?;
+        }
         let Some(row) = self.events.last_mut() else {
             unreachable!("an event has its row before it is folded");
         };

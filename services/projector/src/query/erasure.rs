@@ -36,7 +36,9 @@ use journal::{
 };
 
 use self::search::Place;
-use crate::{eraser::status::Delay, log, query_context::Api};
+use keeper::{Delay, index::Lookups as _};
+
+use crate::{database::read::expired::lookup_problem, log, query_context::Api};
 
 pub async fn preview(
     api: &Api,
@@ -288,7 +290,12 @@ impl<'a> Inspector<'a> {
             Lookup::Erased => return Ok(already_erased(target)),
             Lookup::Invalid(problem) => return Err(problem),
         }
-        let found = self.api.reader.members(self.workspace, target).await?;
+        let found = self
+            .api
+            .reader
+            .members(self.workspace, target)
+            .await
+            .map_err(lookup_problem)?;
         // The target itself can be newer than the read model.
         let own = target.history(self.workspace);
         let mut members = Vec::from_iter(&own);

@@ -7,16 +7,20 @@
 //! * [`events`]: stored and republished events
 //! * [`requests`]: operations, as request and reply
 //! * [`inbox`]: intents queued on the broker
+//! * [`outcomes`]: what has become of those intents
+//! * [`views`]: query responses that dashboards subscribe to
 //! * [`skills`]: skill calls and worker replies
 //! * [`parameters`]: the variable tokens of subjects
 //! * [`parts`]: building blocks shared by these sections
 
 mod events;
 mod inbox;
+mod outcomes;
 mod parameters;
 mod parts;
 mod requests;
 mod skills;
+mod views;
 
 use contracts::registry::VERSION;
 use serde_json::{Map, Value, json};
@@ -29,6 +33,8 @@ pub fn document() -> Value {
     events::add(&mut parts);
     requests::add(&mut parts);
     inbox::add(&mut parts);
+    outcomes::add(&mut parts);
+    views::add(&mut parts);
     skills::add(&mut parts);
     let mut schemas: Map<String, Value> = parts.schemas.into_schemas().into_iter().collect();
     schemas.values_mut().for_each(wrap_references);
@@ -39,7 +45,7 @@ pub fn document() -> Value {
             "title": "Control Plane",
             "version": VERSION,
             "description": "The NATS API for governed execution of intents from agents and users. It covers request-reply \
-             operations, intents queued on the broker, real-time events, and the calls that workers handle. \
+             operations, intents queued on the broker, their outcomes, views, real-time events, and the calls that workers handle. \
              It is described from the client's perspective. Caller-supplied values are always encoded in \
              subjects, and no broker user can publish on behalf of another.",
             "license": {
@@ -83,8 +89,8 @@ fn security_schemes() -> Value {
     json!({
         "principal": user(
             "The user `<workspace>.<principal>`, in a separate account. It can publish under its own \
-             `cp.api` subject and on its own `cp.inbox` subject, and receives its own replies under \
-             `_INBOX.`",
+             `cp.api` subject and on its own `cp.inbox` subject, and receives its own outcomes and views, and its replies under \
+             `_INBOX.` The users of an account that imports the principal's subjects can do the same.",
         ),
         "eventsReader": user(
             "The user `events-reader`. It can only subscribe to republished events, for one workspace or \
@@ -95,7 +101,14 @@ fn security_schemes() -> Value {
 }
 
 fn tags() -> Vec<Value> {
-    let tags = [events::TAG, requests::TAG, inbox::TAG, skills::TAG];
+    let tags = [
+        events::TAG,
+        requests::TAG,
+        inbox::TAG,
+        outcomes::TAG,
+        views::TAG,
+        skills::TAG,
+    ];
     tags.map(|(name, description)| json!({ "name": name, "description": description }))
         .into()
 }

@@ -17,7 +17,7 @@
 //! * [`operations`], [`problem`]: commands and queries, and their error responses
 //! * [`step_error`]: the error codes of failed attempts, and their properties
 //! * [`registry`]: a table of all operations, with their grants, errors and capabilities
-//! * [`caller`]: how a principal calls operations over NATS
+//! * [`caller`]: how a principal calls operations, and receives outcomes and views, over NATS
 //! * [`confirmation`]: an end user's consent to a call, which can replace an approval
 //! * [`connection`]: a user's own account at a tool; [`requester`]: what a worker learns about its caller
 //! * [`question`]: a running tool's request for input; [`runner`]: the process that runs a project's tools

@@ -54,6 +54,7 @@ pub mod incident;
 pub mod intent;
 pub mod many;
 pub mod notice;
+pub mod outcome;
 pub mod overview;
 pub mod plan;
 pub mod policy;

@@ -29,6 +29,7 @@ pub enum Purpose {
     RelayedClick,
     Invitation,
     Fingerprint,
+    BrokerPasswords,
 }
 
 impl Purpose {
@@ -46,6 +47,7 @@ impl Purpose {
             Self::RelayedClick => b"control-plane relayed click 1",
             Self::Invitation => b"control-plane invitation 1",
             Self::Fingerprint => b"control-plane fingerprint 1",
+            Self::BrokerPasswords => b"control-plane broker passwords 1",
         }
     }
 }

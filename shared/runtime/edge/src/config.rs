@@ -191,8 +191,10 @@ pub mod names {
     /// The maximum number of executions queued to start (default 10,000). Above this limit, callers must retry
     /// later.
     pub const WAITING_MAX: &str = "CONTROL_PLANE_WAITING_MAX";
-    /// A file with the backlog and rate quotas of workspaces and principals.
     pub const SLACK_FILE: &str = "CONTROL_PLANE_SLACK_FILE";
+    /// If this file exists when intake starts, it reads no inbox until the file is deleted.
+    pub const INBOX_PAUSE_FILE: &str = "CONTROL_PLANE_INBOX_PAUSE_FILE";
+    /// A file with the backlog and rate quotas of workspaces and principals.
     pub const QUOTAS_FILE: &str = "CONTROL_PLANE_QUOTAS_FILE";
     /// A file that contains the password of the broker user `archiver`. Only the projector uses it.
     pub const ARCHIVER_PASSWORD_FILE: &str = "CONTROL_PLANE_ARCHIVER_PASSWORD_FILE";
@@ -363,6 +365,10 @@ pub fn quotas_file() -> Option<PathBuf> {
 /// Returns the path of the file that enables votes from Slack, if one is configured.
 pub fn slack_file() -> Option<PathBuf> {
     var(names::SLACK_FILE).map(PathBuf::from)
+}
+
+pub fn inbox_pause_file() -> Option<PathBuf> {
+    var(names::INBOX_PAUSE_FILE).map(PathBuf::from)
 }
 
 /// Reads the trace export settings from the standard OpenTelemetry variables.

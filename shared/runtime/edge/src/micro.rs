@@ -15,6 +15,7 @@ mod discovery;
 
 use std::{mem, sync::Arc};
 
+use auth::principals::Principal;
 use axum::{
     Router,
     body::{Body, to_bytes},
@@ -36,6 +37,7 @@ use journal::{
     permissions::CROSS_ACCOUNT_PREFIX,
     request::{Incoming, MESSAGE_BYTES_MAX, Reply, Requests},
 };
+use serde_json::Value;
 use telemetry::metrics::requests::{Interface, RejectionReason};
 use tokio::{
     task::JoinSet,
@@ -64,6 +66,9 @@ const DRAIN_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The space reserved for response headers. Ample for the few that are sent.
 const HEADERS_BYTES_MAX: usize = 8 * 1024;
+
+/// The maximum size of a response over NATS.
+pub const PAYLOAD_BYTES_MAX: usize = MESSAGE_BYTES_MAX - HEADERS_BYTES_MAX;
 
 /// The request headers that are read. None of them is a credential.
 static REQUEST_HEADERS: [HeaderName; 5] = [
@@ -171,6 +176,30 @@ pub async fn open(
             () = handlers => {}
         }
     })
+}
+
+/// Runs a query in this process, as if `principal` had sent it over NATS.
+pub async fn query(
+    routes: &Router,
+    principal: &Principal,
+    operation: OperationName,
+    input: &Value,
+) -> Result<Value, Problem> {
+    let internal = || Problem::of(Code::Internal);
+    let body = input.to_string();
+    let request = Request::post(format!("{PREFIX}{}", operation.entry().key))
+        .header(header::CONTENT_TYPE, "application/json")
+        .header(header::CONTENT_LENGTH, body.len())
+        .extension(Preauthenticated(principal.clone()))
+        .body(Body::from(body))
+        .map_err(|_| internal())?;
+    let Ok(response) = routes.clone().oneshot(request).await;
+    let (parts, body) = response.into_parts();
+    let bytes = to_bytes(body, usize::MAX).await.map_err(|_| internal())?;
+    if !parts.status.is_success() {
+        return Err(serde_json::from_slice(&bytes).unwrap_or_else(|_| internal()));
+    }
+    serde_json::from_slice(&bytes).map_err(|_| internal())
 }
 
 struct Api {
@@ -319,11 +348,10 @@ fn headers(request: &mut Incoming) -> Result<HeaderMap, Problem> {
 
 async fn reply(response: Response<Body>, rejection_context: &RejectionContext) -> Reply {
     let (parts, body) = response.into_parts();
-    let payload_max = MESSAGE_BYTES_MAX - HEADERS_BYTES_MAX;
-    let Ok(payload) = to_bytes(body, payload_max).await else {
+    let Ok(payload) = to_bytes(body, PAYLOAD_BYTES_MAX).await else {
         let advice = Code::AnswerTooLarge.advice();
         let detail = format!(
-            "the response exceeds the limit of {payload_max} bytes for one NATS message: {advice}"
+            "the response exceeds the limit of {PAYLOAD_BYTES_MAX} bytes for one NATS message: {advice}"
         );
         let problem = Problem::new(Code::AnswerTooLarge, detail);
         return rejection_reply(&rejection_context.annotate_problem(problem));

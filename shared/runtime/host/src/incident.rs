@@ -23,6 +23,8 @@ use crate::{
     write::{WriteError, Writer},
 };
 
+pub const FORKED: &str = "LOG_FORKED";
+
 /// The incident code for a message that cannot be read.
 pub const POISON: &str = "POISON_MESSAGE";
 

@@ -11,7 +11,7 @@
 //! * [`turn`]: asks the process that drives an execution to pause, so that another process can append
 //! * [`wake`], [`processing_error`]: messages that trigger processing of an aggregate, and errors in handling them
 //! * [`incident`]: failures that need an operator's attention
-//! * [`invariant`]: contains a panic within the work on one aggregate
+//! * [`invariant`]: contains a panic within the work on one aggregate; [`mutex`]: locks that survive one
 //! * `backup_wait`: delays an unrepeatable call until it is backed up
 //! * [`bridges`]: requests about users' credentials
 //! * [`access`]: writes the access log; [`observe`]: metrics and spans for the journal
@@ -31,6 +31,7 @@ pub mod freshness;
 pub mod health;
 pub mod incident;
 pub mod invariant;
+pub mod mutex;
 pub mod observe;
 pub mod process;
 pub mod processing_error;

@@ -95,7 +95,7 @@ impl From<LoadError> for ProcessingError {
         match error {
             LoadError::Corrupt { ref fault, .. } => Self::Poison {
                 code: match fault {
-                    HistoryError::Forked { .. } => "LOG_FORKED",
+                    HistoryError::Forked { .. } => crate::incident::FORKED,
                     HistoryError::VersionGap { .. } | HistoryError::BrokenChain { .. } => {
                         "AGGREGATE_CORRUPT"
                     }

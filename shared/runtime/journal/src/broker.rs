@@ -4,12 +4,17 @@
 //! Permissions restrict the subjects that a user publishes to, but not its reply subject: `JetStream` sends
 //! acknowledgments to any reply subject with full privileges. With a separate account, every reply to a caller
 //! stays inside that account, where the log's subjects do not exist.
+//!
+//! * `caller`: a caller's account, and what it imports
+//! * [`included`]: the same accounts, for the configuration of an existing server
+
+mod caller;
+pub mod included;
 
 use std::fmt::Write as _;
 
-use contracts::ids::{PrincipalId, WorkspaceId};
-
-use crate::permissions::{self, HEALTH_QUERY, Permissions, SERVERS_QUERY, caller_name};
+pub use self::caller::Caller;
+use crate::permissions::{HEALTH_QUERY, Permissions, SERVERS_QUERY};
 
 /// The failures that an acknowledged event survives.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -55,17 +60,6 @@ pub const STORE_KEY_VARIABLE: &str = "NATS_STORE_KEY";
 /// The broker's system account, under its default name. All servers in a cluster must use the same name.
 const SYSTEM: &str = "$SYS";
 
-impl User {
-    /// Creates the user that a principal connects as to send requests and publish intents.
-    pub fn caller(workspace: &WorkspaceId, principal: &PrincipalId, password: String) -> Self {
-        Self {
-            name: caller_name(workspace, principal),
-            password,
-            permissions: permissions::caller(workspace, principal),
-        }
-    }
-}
-
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ServerConfig {
     /// An address such as `127.0.0.1:4222`. Port -1 picks any free port.
@@ -78,9 +72,7 @@ pub struct ServerConfig {
     pub tls: Option<ServerTls>,
     /// Users for services, workers and operators.
     pub users: Vec<User>,
-    /// Users for API callers. Each gets an account of the same name, which imports the subjects that the caller may
-    /// publish to.
-    pub callers: Vec<User>,
+    pub callers: Vec<Caller>,
 }
 
 /// The PEM files for the broker's TLS configuration.
@@ -150,29 +142,12 @@ impl ServerConfig {
              {{ service: {{ account: \"{SYSTEM}\", subject: {health} }} }}\n    ]"
         );
         render_list(&mut text, "exports", &self.callers, |text, caller| {
-            let account = quoted(&caller.name);
-            for subject in &caller.permissions.publish {
-                let subject = quoted(subject);
-                let _ = writeln!(
-                    text,
-                    "      {{ service: {subject}, accounts: [{account}] }}"
-                );
-            }
+            caller.render_exports(text);
         });
         render_list(&mut text, "users", &self.users, render_user);
         text.push_str("  }\n");
         for caller in &self.callers {
-            let _ = writeln!(text, "  {} {{", quoted(&caller.name));
-            let imports = &caller.permissions.publish;
-            render_list(&mut text, "imports", imports, |text, subject| {
-                let subject = quoted(subject);
-                let _ = writeln!(
-                    text,
-                    "      {{ service: {{ account: {ACCOUNT}, subject: {subject} }} }}"
-                );
-            });
-            render_list(&mut text, "users", [caller], render_user);
-            text.push_str("  }\n");
+            caller.render_account(&mut text);
         }
         text.push_str("}\n");
         text

@@ -10,8 +10,9 @@
 //! * `follow`, `consume`, `push_consumer`: stream readers and durable consumers; `shared_feed`: one reader for many short waits
 //! * `archiver`: archives and purges old events; `servers`: server disk usage and versions
 //! * `tier`: whether the log has a storage; `storage_admin`: gives it one; `index`, `segments`: find and read events there
-//! * `shipper`, `recovery_point`, `cleaner`: the continuous backup; `erasure`: hides and deletes erased data
-//! * `inbox`: messages published for intake; `snapshot`: stream backups in files
+//! * `shipper`, `recovery_point`, `cleaner`: the continuous backup; `backed_up`: its position
+//! * `erasure`: hides and deletes erased data
+//! * `inbox`: messages published for intake; `outbox`: their outcomes; `snapshot`: stream backups in files
 //! * `serve`, `external`, `worker_connections`: requests between services, callers and workers
 //! * `scheduled_timers`: scheduled timers; `legacy_budgets`: budget totals stored by older versions
 //! * `access`: the access log
@@ -25,6 +26,7 @@ mod append_start;
 mod archived;
 mod archived_windows;
 mod archiver;
+mod backed_up;
 mod call;
 mod cleaner;
 mod connect;
@@ -51,6 +53,7 @@ mod metadata;
 mod missing_consumers;
 mod objects;
 mod options;
+mod outbox;
 mod pipeline;
 mod presence;
 mod publish;
@@ -107,6 +110,7 @@ pub use self::{
     inspect::{BrokerInspector, UserAccess},
     journal::{JetStreamJournal, StreamSize},
     options::ConnectOptions,
+    outbox::{Added, Fetches, Outbox, OutcomeConsumer},
     recovery_point::BackupStatus,
     servers::{Server, ServerDetails},
     settings::{InstallOptions, InstallReport, install},
@@ -185,11 +189,8 @@ impl Connection for JetStreamJournal {
         if !self.has_external_backup().await {
             return None;
         }
-        let request = || {
-            self.link
-                .call_within(limit, crate::request::BACKUP_SUBJECT, Bytes::new())
-        };
-        Some(with_retries(limit, request).await.is_ok())
+        let backed_up = tokio::time::timeout(limit, self.until_backed_up()).await;
+        Some(backed_up.is_ok())
     }
 
     async fn is_republished(&self) -> Result<bool, Unavailable> {

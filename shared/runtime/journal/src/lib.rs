@@ -13,6 +13,7 @@
 //! * [`timer`], [`object`], [`request`]: timers, large payloads and request-reply
 //! * [`turn`]: how a busy writer pauses so that another writer can append
 //! * [`inbox`]: messages queued in the broker for intake, and those that intake rejected
+//! * [`outbox`]: the outcomes that wait in the broker for their publishers
 //! * [`access`]: the access log, which is separate from the event log
 //! * [`legacy_budgets`]: budget totals stored by earlier releases
 //! * [`layout`]: which stream contains which events
@@ -37,6 +38,7 @@ pub mod layout;
 pub mod legacy_budgets;
 pub mod memory;
 pub mod object;
+pub mod outbox;
 pub mod permissions;
 pub mod presence;
 pub mod read_cache;

@@ -25,6 +25,8 @@
 //! * query the user's own permissions, for `controlplane doctor`: `$SYS.REQ.USER.INFO`
 //! * store rejected inbox messages and delete unreadable ones: `cp.refused.>`, and `$JS.API.STREAM.INFO`,
 //!   `.CONSUMER.INFO`, `.STREAM.MSG.GET` and `.STREAM.MSG.DELETE` on the inbox
+//! * add outcomes: `cp.outcome.>`, and `$JS.API.STREAM.INFO` and `.CONSUMER.INFO` on the outbox
+//! * publish views: `cp.view.>`, and `cp.views-leader` to agree on the replica that does so
 //!
 //! Every response goes to the user's own inbox.
 //!
@@ -44,30 +46,34 @@
 //! * `STREAM.CREATE` and `STREAM.UPDATE` can configure sources, mirrors and republishing. Only the installer has
 //!   these permissions, and its password should be available only where `install` runs.
 
+mod workers;
+
 use std::collections::BTreeSet;
 
 pub use connection::access::covers;
-pub use contracts::caller::{CALLER_INBOX_PREFIX, caller_name, caller_subject};
+pub use contracts::caller::{caller_name, caller_subject};
 use contracts::{
+    caller::{OUTCOME_ROOT, VIEW_ROOT, outcome_stream},
     event::{EventName, Service},
-    ids::{PrincipalId, WorkspaceId},
-    operations::access::AccessKind,
+    ids::WorkspaceId,
+    operations::{access::AccessKind, outcome::OutcomeKind},
     position::StreamId,
-    runner::{APPLIED_ROOT, CHECK_IN_ROOT, GATEWAY, REPLICA_ROOT, replica_subject, runner_subject},
-    shared_state::Scope,
-    subject::{CHANNEL_ENTRY_POINT, PROGRESS_ROOT, REPUBLISHED_ROOT, SKILL_ROOT},
+    runner::{APPLIED_ROOT, CHECK_IN_ROOT, REPLICA_ROOT, replica_subject},
+    subject::{PROGRESS_ROOT, REPUBLISHED_ROOT, SKILL_ROOT},
 };
 
+pub(crate) use self::workers::skill_reply_subject;
+pub use self::workers::{gateway, worker, workspace_worker};
 use crate::{
     access,
     archive::{PARTS_ROOT, SEALS_ROOT},
     delivery::{Purpose, execution_consumers, log_consumers, name, name_for, triggering_events},
-    inbox::inbox_subject,
     layout::{
         ARCHIVE, LEGACY_BUDGETS, OBJECTS, REJECTED, StreamCount, TIMERS, event_filter, inbox,
     },
     legacy_budgets::LEGACY_BUDGETS_ROOT,
-    request::{BACKUP_SUBJECT, skill_subject},
+    outbox::fetch_filter,
+    request::{BACKED_UP_SUBJECT, BACKUP_SUBJECT},
     turn::TURNS_ROOT,
 };
 
@@ -109,6 +115,9 @@ const BACKUP_CLIENTS: [Service; 2] = [Service::Executor, Service::Intake];
 
 /// The prefix of the subjects on which the replicas of intake report what they have admitted.
 pub const USAGE_ROOT: &str = "cp.usage";
+
+/// The subject on which the projectors agree on the one that publishes views.
+pub const VIEWS_LEADER_SUBJECT: &str = "cp.views-leader";
 
 /// The user for operator tools.
 pub const OPERATOR: &str = "operator";
@@ -170,6 +179,10 @@ pub fn for_service(
         publish.push(format!("{APPLIED_ROOT}.>"));
         // The projector reports each service's backlog to operators.
         publish.extend(consumer_info_subjects(streams));
+        publish.extend(outbox_subjects(inboxes));
+        subscribe.extend(inboxes.iter().map(fetch_filter));
+        publish.extend([format!("{VIEW_ROOT}.>"), VIEWS_LEADER_SUBJECT.to_owned()]);
+        subscribe.push(VIEWS_LEADER_SUBJECT.to_owned());
     }
     if service == Service::Intake {
         // Intake checks the backlog before accepting more work.
@@ -181,22 +194,12 @@ pub fn for_service(
         }));
         publish.push(format!("{USAGE_ROOT}.*"));
         subscribe.push(format!("{USAGE_ROOT}.*"));
-        // Intake stores rejected messages and deletes inbox messages that clients cannot parse.
-        publish.push("cp.refused.>".to_owned());
         // Intake passes a user's sign-in to the tool's bridge. It cannot call the tool.
         publish.push(format!(
             "{SKILL_ROOT}.*.*.{}",
             contracts::connection::SUBJECT_TOKEN
         ));
-        let consumer = name(service, Purpose::Inbox);
-        for stream in inboxes.iter().map(inbox) {
-            publish.extend([
-                format!("$JS.API.STREAM.INFO.{stream}"),
-                format!("$JS.API.CONSUMER.INFO.{stream}.{consumer}"),
-                format!("$JS.API.STREAM.MSG.GET.{stream}"),
-                format!("$JS.API.STREAM.MSG.DELETE.{stream}"),
-            ]);
-        }
+        publish.extend(rejection_subjects(inboxes));
     }
     if service == Service::Verifier {
         // A verifier from an earlier release writes these totals until it is upgraded. This release only reads
@@ -208,6 +211,8 @@ pub fn for_service(
         ]);
     }
     if BACKUP_CLIENTS.contains(&service) {
+        subscribe.push(BACKED_UP_SUBJECT.to_owned());
+        // Only an earlier release needs this, until it is upgraded.
         publish.push(BACKUP_SUBJECT.to_owned());
     }
     if writes_large_payloads(service) {
@@ -234,6 +239,45 @@ pub fn for_service(
         subscribe,
         ..Permissions::default()
     }
+}
+
+/// Returns the subjects with which intake stores a rejection, reports it to its publisher, and deletes an inbox message that
+/// clients cannot parse.
+fn rejection_subjects(inboxes: &BTreeSet<WorkspaceId>) -> Vec<String> {
+    let refused = OutcomeKind::Refused.as_str();
+    let mut subjects = vec![
+        "cp.refused.>".to_owned(),
+        format!("{OUTCOME_ROOT}.*.*.{refused}"),
+    ];
+    let consumer = name(Service::Intake, Purpose::Inbox);
+    for workspace in inboxes {
+        let inbox = inbox(workspace);
+        let outbox = outcome_stream(workspace);
+        subjects.extend([
+            format!("$JS.API.STREAM.INFO.{inbox}"),
+            format!("$JS.API.CONSUMER.INFO.{inbox}.{consumer}"),
+            format!("$JS.API.STREAM.MSG.GET.{inbox}"),
+            format!("$JS.API.STREAM.MSG.DELETE.{inbox}"),
+            format!("$JS.API.STREAM.INFO.{outbox}"),
+            format!("$JS.API.CONSUMER.INFO.{outbox}.*"),
+        ]);
+    }
+    subjects
+}
+
+/// Returns the subjects with which the projector adds outcomes, and manages their consumers.
+fn outbox_subjects(inboxes: &BTreeSet<WorkspaceId>) -> Vec<String> {
+    let mut subjects = vec![format!("{OUTCOME_ROOT}.>")];
+    for outbox in inboxes.iter().map(outcome_stream) {
+        subjects.extend([
+            format!("$JS.API.STREAM.INFO.{outbox}"),
+            format!("$JS.API.STREAM.MSG.GET.{outbox}"),
+            format!("$JS.API.STREAM.PURGE.{outbox}"),
+            format!("$JS.API.CONSUMER.INFO.{outbox}.*"),
+            format!("$JS.API.CONSUMER.CREATE.{outbox}.*"),
+        ]);
+    }
+    subjects
 }
 
 fn check_in_subject(service: Service) -> Option<String> {
@@ -284,110 +328,6 @@ fn consumers(
         }
         Service::Projector => Vec::new(),
     }
-}
-
-/// Returns the permissions of a principal: call operations and publish intents in its own name, and receive the
-/// responses. Publishing to any other subject would have no effect inside the principal's account, but is denied so
-/// that the mistake is visible.
-pub fn caller(workspace: &WorkspaceId, principal: &PrincipalId) -> Permissions {
-    Permissions {
-        publish: vec![
-            caller_subject(workspace, principal, ">"),
-            inbox_subject(workspace, principal),
-        ],
-        subscribe: vec![format!("{CALLER_INBOX_PREFIX}.>")],
-        ..Permissions::default()
-    }
-}
-
-/// Returns the permissions of a worker: receive and respond to calls for its skills, report progress, check in as a
-/// runner, share personal credentials with the workspace's other workers, read the console's connections, and query its
-/// own user and account. The response to that query proves that the broker has received everything that the worker sent
-/// earlier.
-pub fn worker<'a>(
-    user: &str,
-    workspace: &WorkspaceId,
-    names: impl IntoIterator<Item = &'a str>,
-) -> Permissions {
-    let names: Vec<&str> = names.into_iter().collect();
-    let skills = names.iter().map(|name| skill_subject(workspace, name));
-    // Large calls and replies are sent in chunks, one level below the skill's subject.
-    let skills = skills.flat_map(|subject| [format!("{subject}.*"), subject]);
-    let progress = names
-        .iter()
-        .map(|name| format!("{PROGRESS_ROOT}.{workspace}.{name}"));
-    worker_of_subjects(user, workspace, skills.collect(), progress.collect())
-}
-
-/// Like [`worker`], for every skill of a workspace, including skills that are installed later.
-pub fn workspace_worker(user: &str, workspace: &WorkspaceId) -> Permissions {
-    let all = |root| vec![format!("{root}.{workspace}.>")];
-    worker_of_subjects(user, workspace, all(SKILL_ROOT), all(PROGRESS_ROOT))
-}
-
-fn worker_of_subjects(
-    user: &str,
-    workspace: &WorkspaceId,
-    skills: Vec<String>,
-    progress: Vec<String>,
-) -> Permissions {
-    let mut permissions = replica(user, skills, &Scope::tools(workspace.as_str()));
-    permissions.publish.extend(progress);
-    permissions.publish.push(runner_subject(workspace));
-    permissions.subscribe.extend([
-        format!("{APPLIED_ROOT}.{workspace}.>"),
-        Scope::connections(workspace.as_str()).change(">"),
-    ]);
-    permissions
-}
-
-/// Returns the permissions of the gateway: check in, share state with its replicas, store the console's connections, and post
-/// the replies of channels.
-pub fn gateway(user: &str) -> Permissions {
-    let replies = format!("{SKILL_ROOT}.*.{CHANNEL_ENTRY_POINT}");
-    let skills = vec![format!("{replies}.*"), replies];
-    let mut permissions = replica(user, skills, &Scope::gateway());
-    let connections = Scope::connections("*");
-    permissions.publish.extend([
-        format!("{REPLICA_ROOT}.{GATEWAY}.*"),
-        connections.entry(">"),
-        connections.change(">"),
-    ]);
-    permissions
-        .subscribe
-        .extend([format!("{APPLIED_ROOT}.>"), connections.change(">")]);
-    permissions
-}
-
-/// Returns the permissions to serve the skills at these subjects, and to share state in `scope`.
-fn replica(user: &str, skills: Vec<String>, scope: &Scope) -> Permissions {
-    let any_call = format!("{}.*.*", inbox_prefix(Service::Executor.as_str()));
-    let mut publish = scope.publish_subjects();
-    publish.push(ACCOUNT_QUERY.to_owned());
-    publish.extend(
-        skills
-            .iter()
-            .map(|skill| skill_reply_subject(&any_call, skill)),
-    );
-    let mut subscribe = skills;
-    subscribe.push(scope.change(">"));
-    subscribe.push(format!("{}.>", inbox_prefix(user)));
-    Permissions {
-        publish,
-        subscribe,
-        // The executor of an earlier release uses other reply subjects.
-        allow_responses: true,
-        ..Permissions::default()
-    }
-}
-
-/// Returns the reply subject of a call to `skill`, given a subject that is unique to the call.
-///
-/// A configuration reload makes the broker forget which requests a user may respond to, so `allow_responses` would
-/// lose the results of all running calls. Ending in the skill's subject lets a worker have a permanent permission for
-/// its own replies only. The result has more tokens than any other reply subject, so it never matches one.
-pub(crate) fn skill_reply_subject(call: &str, skill: &str) -> String {
-    format!("{call}.reply.to.{skill}")
 }
 
 /// Returns the permissions of the installer: create, update and restore streams. It cannot append events.
@@ -457,7 +397,7 @@ pub fn reader(streams: StreamCount) -> Permissions {
 
 /// Returns the permissions of the archiver: read the log, write to the archive, check consumer progress, and purge.
 /// No other user may purge the log.
-pub fn archiver(user: &str, streams: StreamCount) -> Permissions {
+pub fn archiver(user: &str, streams: StreamCount, inboxes: &BTreeSet<WorkspaceId>) -> Permissions {
     let mut publish = read_subjects(streams);
     publish.extend(follow_subjects(streams));
     publish.extend([PARTS_ROOT, SEALS_ROOT].map(|root| format!("{root}.>")));
@@ -466,11 +406,18 @@ pub fn archiver(user: &str, streams: StreamCount) -> Permissions {
     publish.extend(SNAPSHOT_SUBJECTS.map(str::to_owned));
     publish.extend([ARCHIVE, OBJECTS].map(|stream| format!("$JS.API.STREAM.PURGE.{stream}")));
     // Needed to delete erased data, and to put back the objects that shared a block with it.
-    publish.extend(["GET", "DELETE"].map(|it| format!("$JS.API.STREAM.MSG.{it}.{REJECTED}")));
+    for stream in inboxes
+        .iter()
+        .map(outcome_stream)
+        .chain([REJECTED.to_owned()])
+    {
+        publish.extend(["GET", "DELETE"].map(|it| format!("$JS.API.STREAM.MSG.{it}.{stream}")));
+    }
     publish.push("cp.object.>".to_owned());
     // Needed to find the running services before the storage changes.
     publish.push(CONNECTIONS_QUERY.to_owned());
-    // Needed to confirm a backup. The replies of workers have more tokens.
+    publish.push(BACKED_UP_SUBJECT.to_owned());
+    // Needed to confirm a backup to an earlier release. The replies of workers have more tokens.
     publish.extend(BACKUP_CLIENTS.map(|it| format!("{}.*.*", inbox_prefix(it.as_str()))));
     // Needed to read storage usage and its limit.
     publish.push("$JS.API.INFO".to_owned());

@@ -12,7 +12,10 @@ use contracts::{
 
 use crate::Unavailable;
 
-/// The subject on which an executor asks for an immediate backup.
+/// The subject on which a keeper announces how far the log is backed up.
+pub(crate) const BACKED_UP_SUBJECT: &str = "cp.backed-up";
+
+/// The subject on which a service of an earlier release requests an immediate backup.
 pub(crate) const BACKUP_SUBJECT: &str = "cp.backup";
 
 /// A request to a process that serves a subject. It may be executed even if no reply arrives.

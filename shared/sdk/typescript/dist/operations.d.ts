@@ -3478,7 +3478,7 @@ export interface PolicySimulateOutput {
      */
     provisional: number;
 }
-export type Role = "viewer" | "submitter" | "agent" | "agent-host" | "planner" | "worker" | "approver" | "operator" | "auditor" | "admin" | "user-admin" | "workspace-admin";
+export type Role = "viewer" | "dashboard" | "submitter" | "agent" | "agent-host" | "planner" | "worker" | "approver" | "operator" | "auditor" | "admin" | "user-admin" | "workspace-admin";
 /**
  * `controlPlane.principal.add`: Adds a principal and issues its first token. A reused ID inherits nothing from the
  * revoked principal. Not in the reference contract.

@@ -3836,8 +3836,8 @@ export interface PolicySimulateOutput {
 }
 
 export type Role =
-  "viewer" | "submitter" | "agent" | "agent-host" | "planner" | "worker" | "approver" | "operator" | "auditor" |
-  "admin" | "user-admin" | "workspace-admin";
+  "viewer" | "dashboard" | "submitter" | "agent" | "agent-host" | "planner" | "worker" | "approver" | "operator" |
+  "auditor" | "admin" | "user-admin" | "workspace-admin";
 
 /**
  * `controlPlane.principal.add`: Adds a principal and issues its first token. A reused ID inherits nothing from the

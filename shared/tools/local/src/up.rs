@@ -7,8 +7,10 @@
 //! * [`identities`]: the principals of a new control plane
 //! * [`addresses`]: keeps addresses stable across restarts
 //! * [`broker`]: finds and runs nats-server; [`broker_launch`]: its configuration; [`staging`]: reduces its fsyncs
+//! * [`joined`]: an existing broker that includes our accounts
 //! * [`store_key`]: the key of the broker's store; `encryption`: changes it
 //! * [`storage`]: the archive and the continuous backup; [`saved_settings`]: the settings in it
+//! * [`client_settings`]: the settings that a full backup keeps
 //! * [`erasure`]: erases data in a stopped store; `store_copy`: replaces the store
 //! * [`erasure_runs`]: follows the projector's erasure runs; `erasure_schedule`: their schedule
 //! * [`child`]: process supervision; [`readiness`]: readiness checks; [`services`]: starts the services
@@ -26,6 +28,7 @@ pub mod bridges;
 pub mod broker;
 pub mod broker_launch;
 pub mod child;
+pub mod client_settings;
 pub mod connections;
 pub mod directory;
 pub mod disk;
@@ -36,6 +39,7 @@ pub mod erasure_runs;
 mod erasure_schedule;
 mod front;
 pub mod identities;
+pub mod joined;
 pub mod project;
 pub mod readiness;
 pub mod runner;
@@ -82,6 +86,7 @@ use self::{
     directory::Directory,
     erasure_runs::{ErasureRuns, ProjectorLink},
     front::Front,
+    joined::Joined,
     services::Notifier,
     setup::LocalSetup,
     tenant_updates::Updater,
@@ -120,9 +125,14 @@ pub async fn start(
     screen: Screen,
     children: &mut Children,
 ) -> Result<LocalControlPlane, Failure> {
-    let setup = LocalSetup::resolve(directory, args, screen).await?;
-    let broker = match &args.nats_url {
-        Some(url) => Broker {
+    let args = &joined::recall(args, directory);
+    let mut setup = LocalSetup::resolve(directory, args, screen).await?;
+    let broker = match (&args.nats_url, &args.nats_include) {
+        (Some(url), Some(include)) => {
+            let joined = Joined::new(url, include, setup.nats_tls.clone());
+            Box::pin(joined.join(&mut setup)).await?
+        }
+        (Some(url), None) => Broker {
             // Every process receives this URL, so it must not contain credentials that they do not need.
             url: match args.nats_passwords {
                 Some(_) => url.without_credentials(),
@@ -134,7 +144,7 @@ pub async fn start(
             staging: None,
             live_config: None,
         },
-        None => broker::start(&setup, children).await?,
+        (None, _) => broker::start(&setup, children).await?,
     };
     Box::pin(start_on(setup, broker, children)).await
 }
@@ -157,7 +167,8 @@ pub async fn start_on(
                 INSTALLER,
                 setup.settings.stream_count()?,
                 Some(passwords),
-            )?,
+            )?
+            .tls(setup.nats_tls.options()?),
         }),
         (_, _) => None,
     };

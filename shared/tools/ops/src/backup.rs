@@ -2,13 +2,15 @@
 //! control plane from those files, or from a storage.
 //!
 //! A backup contains the log, the catalog of skills and policies, the archive, large payloads, timers, queued
-//! intents and the access log. It does not contain passwords, tokens, keys, the list of principals, or service settings.
+//! intents and the access log. It does not contain tokens, keys, the list of principals, or service settings, and has
+//! broker passwords only in encrypted form.
 
 pub(crate) mod append;
 mod archive;
 mod connections;
 mod epoch;
 pub mod executions;
+pub mod passwords;
 pub mod restore;
 pub mod retention;
 mod rollback;

@@ -2,6 +2,7 @@
 //!
 //! * [`install`]: creates the JetStream streams; [`storage`]: the options of the archive and the continuous backup
 //! * [`broker`], [`users`]: connection settings, and the broker's users and passwords
+//! * [`included`]: the files that an existing broker includes in its configuration
 //! * [`principals_file`]: edits the principals file; [`schedules`]: disables one while the services are stopped
 //! * [`cluster`]: sets up production hosts
 //! * [`log`]: opens the event log for reading
@@ -15,6 +16,7 @@ pub mod broker;
 pub mod cluster;
 pub mod doctor;
 pub mod erasure;
+pub mod included;
 pub mod install;
 pub mod keys;
 pub mod log;

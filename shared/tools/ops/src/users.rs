@@ -17,7 +17,7 @@ use contracts::{
 };
 use edge::config::archive;
 use journal::{
-    broker::User,
+    broker::{Caller, User},
     layout::StreamCount,
     permissions::{self, OPERATOR, Permissions, caller_name},
 };
@@ -34,7 +34,10 @@ pub const WORKER: &str = "worker";
 /// The broker user of the gateway.
 pub const GATEWAY: &str = contracts::runner::GATEWAY;
 
-const WORKER_PREFIX: &str = "worker-";
+/// The lowest cost. The passwords have 256 random bits, so a higher one would only delay connections.
+const BCRYPT_COST: u32 = 4;
+
+pub(crate) const WORKER_PREFIX: &str = "worker-";
 
 /// Returns the broker user of an additional workspace's workers. Unlike a principal's user, it contains no dot.
 pub fn worker_name(workspace: &WorkspaceId) -> String {
@@ -182,7 +185,7 @@ pub fn user_permissions(inputs: &UserInputs<'_>) -> BTreeMap<String, Permissions
         let worker = permissions::workspace_worker(&name, workspace);
         allowed.insert(name, worker);
     }
-    let archiver = permissions::archiver(archive::USER, streams);
+    let archiver = permissions::archiver(archive::USER, streams, &inputs.inboxes);
     allowed.insert(archive::USER.to_owned(), archiver);
     if let Some(scope) = &inputs.events_reader {
         let reader = permissions::events_reader(scope.workspace());
@@ -216,10 +219,29 @@ pub fn callers(principals: &Document) -> Callers {
 }
 
 /// Returns a broker user for each principal, each in a separate account.
-pub fn principal_users(passwords: &Passwords, callers: &Callers) -> anyhow::Result<Vec<User>> {
+pub fn principal_users(passwords: &Passwords, callers: &Callers) -> anyhow::Result<Vec<Caller>> {
     let user = |(workspace, id): &(WorkspaceId, PrincipalId)| {
         let password = passwords.read_or_generate(&caller_name(workspace, id))?;
-        Ok(User::caller(workspace, id, password))
+        Ok(Caller::new(workspace, id, password))
     };
     callers.iter().map(user).collect()
+}
+
+/// Replaces each password with its bcrypt hash. The hashes are the same in every run, so that an unchanged configuration
+/// has the same content.
+pub fn hash_passwords(users: &mut [User], callers: &mut [Caller]) -> anyhow::Result<()> {
+    let users = users
+        .iter_mut()
+        .map(|it| (it.name.clone(), &mut it.password));
+    let callers = callers.iter_mut().map(|it| (it.name(), &mut it.password));
+    for (name, password) in users.chain(callers) {
+        let digest = Digest::of(name.as_bytes());
+        let Some(salt) = digest.bytes().first_chunk().copied() else {
+            unreachable!("a digest is longer than a salt")
+        };
+        let hash = bcrypt::hash_with_salt(&*password, BCRYPT_COST, salt)
+            .map_err(|error| anyhow::anyhow!("cannot hash the password of `{name}`: {error}"))?;
+        *password = hash.to_string();
+    }
+    Ok(())
 }

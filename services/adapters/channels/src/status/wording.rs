@@ -125,11 +125,11 @@ fn unsuccessful(channel: &Channel, found: &GetOutput, request: &str) -> (&'stati
         );
     }
     let code = record.failure.as_ref().map_or("", |it| &it.code);
-    let has_effect = |it: &&StepSummary| {
-        it.may_have_been_done.is_some()
-            || (it.status == StepStatus::Completed && it.completed_read != Some(true))
-    };
-    let advice = if work.iter().any(has_effect) {
+    let has_effect =
+        |it: &&StepSummary| it.status == StepStatus::Completed && it.completed_read != Some(true);
+    let advice = if work.iter().any(|it| it.may_have_been_done.is_some()) {
+        " Its outcome is unknown: check what it has done before you repeat it."
+    } else if work.iter().any(has_effect) {
         " Check what it has done before you repeat it."
     } else {
         ""

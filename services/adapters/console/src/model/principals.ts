@@ -7,6 +7,7 @@ type Role = NonNullable<Input<'principal.add'>['roles']>[number];
 /** The type check fails if the API adds or removes a role. */
 export const ROLES: Record<Role, string> = {
   viewer: 'Reads everything except payloads',
+  dashboard: 'Subscribes to views on NATS',
   approver: 'Approves and rejects requests',
   submitter: 'Submits work, and cancels anyone’s',
   operator: 'Pauses, retries and cancels work',

@@ -1,13 +1,13 @@
 //! Paginated access to a workspace's events, in storage order.
 
-use std::{collections::BTreeSet, sync::Arc};
+use std::{collections::BTreeSet, ops::RangeInclusive, sync::Arc};
 
 use contracts::{
     event::EventName,
     facts::Actor,
-    ids::WorkspaceId,
+    ids::{ExecutionId, WorkspaceId},
     plan::Status,
-    position::{Position, Positions},
+    position::{Position, Positions, StreamId},
     record::{Head, RecordedEvent},
     subject::AggregateId,
     time::Timestamp,
@@ -149,6 +149,25 @@ impl Reader {
             }
         }
         Ok(page)
+    }
+
+    /// Returns the executions that have an event in a range of a stream.
+    pub async fn changed_executions(
+        &self,
+        stream: StreamId,
+        sequences: RangeInclusive<u64>,
+    ) -> Result<Vec<(WorkspaceId, ExecutionId)>, ReadError> {
+        let rows: Vec<(String, String)> = sqlx::query_as(
+            "SELECT DISTINCT +workspace, +aggregate FROM events \
+             WHERE stream = ? AND sequence BETWEEN ? AND ? AND +kind = 'execution' AND fault IS NULL",
+        )
+        .bind(stream.name())
+        .bind(signed(*sequences.start()))
+        .bind(signed(*sequences.end()))
+        .fetch_all(&self.pool)
+        .await?;
+        let parse = |(workspace, id)| Ok((parse_json_string(workspace)?, parse_json_string(id)?));
+        rows.into_iter().map(parse).collect()
     }
 
     /// Finds an aggregate's last event at or before a position, and returns the head of the event before it.

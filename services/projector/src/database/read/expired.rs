@@ -1,13 +1,16 @@
-//! The eraser's lookups: expired data, the histories of a target, and changes that can end an obstacle.
+//! The keeper's lookups: expired data, the histories of a target, and changes that can end an obstacle.
 
+use async_trait::async_trait;
 use contracts::{
     erasure::Target,
     ids::WorkspaceId,
     position::StreamId,
+    problem::{Code, Problem},
     subject::{AggregateId, AggregateKind},
     time::Timestamp,
 };
 use erasure::planner::Member;
+use keeper::index::{ExpiredCursor, LookupError, Lookups};
 
 use super::{ReadError, Reader, parse_json_string};
 use crate::database::write::signed;
@@ -22,31 +25,13 @@ const OLD_EXECUTIONS: &str = "SELECT updated_at, id, \
 const OLD_TASKS: &str = "SELECT opened_at, id, TRUE FROM tasks INDEXED BY tasks_by_age \
     WHERE workspace = ? AND (opened_at, id) < (?, ?) ORDER BY opened_at DESC, id DESC LIMIT 512";
 
-/// Pages through the executions, and then the tasks, that may have had no event since a cutoff.
-pub struct ExpiredCursor {
-    cutoff: Timestamp,
-    is_at_tasks: bool,
-    /// The time and ID of the last row.
-    last: Option<(i64, String)>,
-}
-
-impl ExpiredCursor {
-    pub fn new(cutoff: Timestamp) -> Self {
-        Self {
-            cutoff,
-            is_at_tasks: false,
-            last: None,
-        }
-    }
-}
-
-impl Reader {
-    /// Returns the next page, which can be empty, or `None` after the last one.
-    pub async fn expired(
+#[async_trait]
+impl Lookups for Reader {
+    async fn expired(
         &self,
         workspace: &WorkspaceId,
         cursor: &mut ExpiredCursor,
-    ) -> Result<Option<Vec<Target>>, ReadError> {
+    ) -> Result<Option<Vec<Target>>, LookupError> {
         let sql = if cursor.is_at_tasks {
             OLD_TASKS
         } else {
@@ -60,7 +45,7 @@ impl Reader {
             .bind(workspace.as_str())
             .bind(time)
             .bind(id);
-        let rows: Vec<(i64, String, bool)> = query.fetch_all(&self.pool).await?;
+        let rows: Vec<(i64, String, bool)> = query.fetch_all(&self.pool).await.map_err(failed)?;
         if rows.is_empty() {
             if cursor.is_at_tasks {
                 return Ok(None);
@@ -80,15 +65,18 @@ impl Reader {
         Ok(Some(targets))
     }
 
-    /// Returns the histories that are erased with a target, starting with its own. Empty if it has none.
-    pub async fn members(
+    async fn members(
         &self,
         workspace: &WorkspaceId,
         target: Target,
-    ) -> Result<Vec<Member<'static>>, ReadError> {
+    ) -> Result<Vec<Member<'static>>, LookupError> {
         let mut histories = Vec::from_iter(target.history(workspace));
         if let Target::Task(task) = target {
-            for id in self.executions_of_task(workspace, task).await? {
+            for id in self
+                .executions_of_task(workspace, task)
+                .await
+                .map_err(failed)?
+            {
                 histories.push(AggregateId::execution(workspace.clone(), id));
             }
         }
@@ -101,7 +89,8 @@ impl Reader {
                  WHERE workspace = ? AND aggregate = ? GROUP BY kind",
             );
             let query = query.bind(workspace.as_str()).bind(history.id());
-            let rows: Vec<(String, Option<i64>)> = query.fetch_all(&self.pool).await?;
+            let rows: Vec<(String, Option<i64>)> =
+                query.fetch_all(&self.pool).await.map_err(failed)?;
             for history in [history].into_iter().chain(incidents) {
                 let Some((_, time)) = rows.iter().find(|it| it.0 == history.kind().as_str()) else {
                     break;
@@ -116,8 +105,7 @@ impl Reader {
         Ok(members)
     }
 
-    /// Lists the workspaces whose retention or erasures changed after a sequence of the catalog.
-    pub async fn erasing_workspaces(&self, after: u64) -> Result<Vec<WorkspaceId>, ReadError> {
+    async fn erasing_workspaces(&self, after: u64) -> Result<Vec<WorkspaceId>, LookupError> {
         let erasures = AggregateId::erasures(WorkspaceId::global());
         let names: Vec<String> = sqlx::query_scalar(
             "SELECT DISTINCT +workspace FROM events \
@@ -128,39 +116,42 @@ impl Reader {
         .bind(erasures.kind().as_str())
         .bind(erasures.id())
         .fetch_all(&self.pool)
-        .await?;
-        names.into_iter().map(parse_json_string).collect()
+        .await
+        .map_err(failed)?;
+        let names = names.into_iter().map(parse_json_string);
+        names.collect::<Result<_, _>>().map_err(failed)
     }
 
-    /// Returns the ordinal of a workspace's last event, for [`Self::has_changed`].
-    pub async fn last_change(&self, workspace: &WorkspaceId) -> Result<i64, ReadError> {
+    async fn last_change(&self, workspace: &WorkspaceId) -> Result<i64, LookupError> {
         let query = sqlx::query_scalar("SELECT MAX(ordinal) FROM events WHERE workspace = ?");
-        let last: Option<i64> = query.bind(workspace.as_str()).fetch_one(&self.pool).await?;
+        let last: Option<i64> = query
+            .bind(workspace.as_str())
+            .fetch_one(&self.pool)
+            .await
+            .map_err(failed)?;
         Ok(last.unwrap_or_default())
     }
 
-    /// Returns whether an aggregate with this ID has an event after the ordinal.
-    pub async fn has_changed(
+    async fn has_changed(
         &self,
         workspace: &WorkspaceId,
         id: &str,
         after: i64,
-    ) -> Result<bool, ReadError> {
+    ) -> Result<bool, LookupError> {
         let query = sqlx::query_scalar(
             "SELECT EXISTS (SELECT 1 FROM events INDEXED BY events_of_aggregate \
              WHERE workspace = ? AND aggregate = ? AND ordinal > ?)",
         );
         let query = query.bind(workspace.as_str()).bind(id).bind(after);
-        Ok(query.fetch_one(&self.pool).await?)
+        query.fetch_one(&self.pool).await.map_err(failed)
     }
 
-    /// Returns the first time from `now` at which a task or one of its standing approvals expires.
-    pub async fn next_expiry(
+    async fn next_expiry(
         &self,
         workspace: &WorkspaceId,
         task: &str,
         now: Timestamp,
-    ) -> Result<Option<Timestamp>, ReadError> {
+    ) -> Result<Option<Timestamp>, LookupError> {
         let query = sqlx::query_scalar(
             "SELECT MIN(expires_at) FROM (SELECT expires_at FROM tasks WHERE workspace = ?1 AND id = ?2 \
              UNION ALL SELECT expires_at FROM standing_approvals WHERE workspace = ?1 AND task = ?2) \
@@ -170,7 +161,17 @@ impl Reader {
             .bind(workspace.as_str())
             .bind(task)
             .bind(now.as_millis());
-        let time: Option<i64> = query.fetch_one(&self.pool).await?;
+        let time: Option<i64> = query.fetch_one(&self.pool).await.map_err(failed)?;
         Ok(time.map(Timestamp::from_millis))
     }
+}
+
+fn failed(error: impl Into<ReadError>) -> LookupError {
+    LookupError(Box::new(error.into()))
+}
+
+/// Converts the error of a lookup that a query has made.
+pub fn lookup_problem(error: LookupError) -> Problem {
+    let error = error.0.downcast::<ReadError>();
+    error.map_or_else(|_| Problem::of(Code::Internal), |it| (*it).into())
 }

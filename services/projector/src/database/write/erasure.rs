@@ -144,6 +144,7 @@ const fn deletions(kind: AggregateKind) -> &'static [&'static str] {
             "DELETE FROM executions WHERE workspace = ? AND id = ?",
             "DELETE FROM execution_skills INDEXED BY execution_skills_by_execution WHERE workspace = ? AND execution = ?",
             "DELETE FROM records WHERE workspace = ? AND execution = ?",
+            "DELETE FROM outcomes INDEXED BY outcomes_by_execution WHERE workspace = ? AND execution = ?",
             "DELETE FROM effects WHERE workspace = ? AND execution = ?",
             "DELETE FROM approvals WHERE workspace = ? AND execution = ?",
             "DELETE FROM approval_names WHERE workspace = ? AND execution = ?",

@@ -15,13 +15,11 @@ use contracts::{
     canonical::Digest,
     problem::Problem,
 };
+use host::mutex::lock;
 use policy::{bounds, engine::Engine};
 
 use super::{outlines::Outlines, usage_cache::UsageCache};
-use crate::{
-    limiter::{Limits, QueryLimiter, QueryPermit},
-    mutex::lock,
-};
+use crate::limiter::{Limits, QueryLimiter, QueryPermit};
 
 /// The maximum number of concurrent evaluations. Each occupies a CPU, and other services on the machine need CPU
 /// too.

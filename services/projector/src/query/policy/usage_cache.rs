@@ -3,9 +3,8 @@
 use std::sync::{Arc, Mutex};
 
 use contracts::{canonical::Digest, ids::WorkspaceId, time::Timestamp};
+use host::mutex::lock;
 use policy::limits::backtest::UsageByStep;
-
-use crate::mutex::lock;
 
 /// The cached result of the last simulation that had budgets.
 #[derive(Default)]

@@ -30,7 +30,7 @@ const DESCRIPTION: &str = "Submits an intent as a CloudEvent, one event per mess
  It rejects messages larger than 128 KiB, and new messages from a principal that already has 1,000 queued. \
  Do not set `Nats-Msg-Id`: the principals of a workspace share one stream and can discover its last message \
  ID, and a message with a recently seen ID is dropped. If intake rejects a stored message, the message is \
- kept with the reason for the operator to review.";
+ kept with the reason for the operator to review, and its publisher gets the outcome `refused`.";
 
 pub(super) fn add(parts: &mut Parts) {
     parts.schemas.define("CloudEvent", structured_schema());

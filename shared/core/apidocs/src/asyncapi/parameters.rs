@@ -3,6 +3,7 @@
 use contracts::{
     event::EventName,
     ids::{ExecutionId, WorkspaceId},
+    operations::outcome::OutcomeKind,
     subject::AggregateKind,
 };
 use serde_json::{Map, Value, json};
@@ -81,6 +82,13 @@ pub(super) fn all() -> Map<String, Value> {
         enumeration(
             EventName::ALL.map(EventName::as_str).into(),
             "The event name, which forms the last tokens of the subject.",
+        ),
+    );
+    all.insert(
+        "outcome".to_owned(),
+        enumeration(
+            OutcomeKind::ALL.map(OutcomeKind::as_str).into(),
+            "The kind of outcome, which is also the end of the event's type.",
         ),
     );
     all

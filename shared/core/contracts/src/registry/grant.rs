@@ -59,6 +59,8 @@ grants! {
     /// Permits reporting the result of a step, using the completion token of its call.
     StepReport = "step.report";
     ExecutionRead = "execution.read";
+    /// Has the projector publish the principal's views on NATS. Its other grants determine their content.
+    ViewSubscribe = "view.subscribe";
     TraceRead = "trace.read";
     /// Permits reading the payloads of a trace, which contain personal data.
     TracePayloads = "trace.payloads";

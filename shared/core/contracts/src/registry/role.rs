@@ -46,6 +46,9 @@ roles! {
     Viewer = "viewer", "reads everything except payloads" [
         ExecutionRead TraceRead PolicyRead SkillRead ScheduleList
     ];
+    Dashboard = "dashboard", "subscribes to views on NATS, which have no payloads" [
+        ViewSubscribe ExecutionRead TraceRead PolicyRead SkillRead ScheduleList
+    ];
     Submitter = "submitter", "submits and cancels intents" [
         IntentSubmit PlanCompile PlanDraft PlanVerify ExecutionStart ExecutionCancel ExecutionSignal
         ExecutionRead TraceRead PolicyRead SkillRead ScheduleCreate ScheduleList ScheduleDisable

@@ -133,13 +133,21 @@ fn every_operation_has_a_request_a_response_and_an_error_response() {
 #[test]
 fn ids_are_unique() {
     let (events, operations) = (EventName::ALL.len(), OperationName::ALL.len());
+    // Outcomes, three views, single executions, and the views' error.
+    let received = 1 + 3 + 1 + 1;
     // The other two are the inbox and the skill call.
-    assert_eq!(part("/operations").len(), events + operations + 2);
+    assert_eq!(
+        part("/operations").len(),
+        events + operations + received + 2
+    );
     // The other five are the log, the two kinds of replies, the inbox and the skill call.
-    assert_eq!(part("/channels").len(), events + operations + 5);
+    assert_eq!(part("/channels").len(), events + operations + received + 5);
     // Requests and responses, the error response, the inbox's two modes, and a skill call with its four replies.
     let messages = part("/components/messages");
-    assert_eq!(messages.len(), events + 2 * operations + 1 + 2 + 5);
+    assert_eq!(
+        messages.len(),
+        events + 2 * operations + received + 1 + 2 + 5
+    );
     let names = messages.values().map(|it| it["name"].as_str().unwrap());
     assert_eq!(names.collect::<BTreeSet<_>>().len(), messages.len());
     let addresses = part("/channels").values();

@@ -148,6 +148,11 @@ pub const ALL: &[Setting] = &[
     ),
     for_services(
         INTAKE,
+        names::INBOX_PAUSE_FILE,
+        "If this file exists at the start, inboxes are not read until it is deleted",
+    ),
+    for_services(
+        INTAKE,
         names::QUOTAS_FILE,
         "File with backlog and rate quotas for workspaces and principals",
     ),

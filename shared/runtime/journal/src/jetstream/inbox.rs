@@ -19,6 +19,7 @@ use super::{
     journal::JetStreamJournal,
     link::Link,
     options::ConnectOptions,
+    outbox::Outbox,
     settings,
 };
 use crate::{
@@ -168,8 +169,18 @@ impl Inbox {
         Ok(unparsable)
     }
 
-    /// Stores a rejection with its reason. Idempotent.
-    pub async fn store_rejection(&self, rejection: &InboxRejection) -> Result<(), Unavailable> {
+    /// Returns the outbox, on this inbox's connection.
+    pub fn outbox(&self) -> Outbox {
+        let link = self.journal.link.clone();
+        Outbox { link }
+    }
+
+    /// Stores a rejection with its reason, and returns its sequence. Storing it again replaces the first copy.
+    pub async fn store_rejection(&self, rejection: &InboxRejection) -> Result<u64, Unavailable> {
+        #[derive(Deserialize)]
+        struct Stored {
+            seq: u64,
+        }
         let operation = "store a rejected message";
         let payload =
             serde_json::to_vec(rejection).map_err(|error| Unavailable::new(operation, error))?;
@@ -177,9 +188,9 @@ impl Inbox {
         let response = link
             .call(&rejection.subject(), None, Bytes::from(payload))
             .await
-            .and_then(|response| parse_response::<IgnoredAny>(&response.payload));
+            .and_then(|response| parse_response::<Stored>(&response.payload));
         response
-            .map(|_| ())
+            .map(|it| it.seq)
             .map_err(|error| Unavailable::new(operation, error))
     }
 
@@ -243,7 +254,7 @@ impl Base64Message {
         STANDARD.decode(&self.hdrs).unwrap_or_default()
     }
 
-    fn payload(&self) -> Vec<u8> {
+    pub fn payload(&self) -> Vec<u8> {
         STANDARD.decode(&self.data).unwrap_or_default()
     }
 

@@ -16,7 +16,8 @@ use serde::{Deserialize, de::IgnoredAny};
 use serde_json::{Map, Value, json};
 
 use self::streams::{
-    StreamDefinition, all_streams, inbox_stream, is_republished, optional_streams, with_republish,
+    StreamDefinition, all_streams, inbox_stream, is_republished, optional_streams, outbox_stream,
+    with_republish,
 };
 pub(super) use self::streams::{binding_of, set_binding};
 use super::{
@@ -55,7 +56,7 @@ pub struct InstallOptions {
     /// Whether to republish stored events as `events.<workspace>.…` for authorized subscribers. If absent, an
     /// existing log keeps its setting and a new log has it disabled.
     pub republish: Option<bool>,
-    /// The workspaces that get an inbox: those whose principals have a broker identity.
+    /// The workspaces that get an inbox and an outbox: those whose principals have a broker identity.
     pub inboxes: BTreeSet<WorkspaceId>,
     /// The number of sequences in an archive window. Applies only to a new log.
     pub archive_window: WindowSize,
@@ -102,7 +103,9 @@ pub async fn install(
         installed.removed.push(INBOX.to_owned());
     }
     let inboxes = install.inboxes.iter();
-    let inboxes = inboxes.map(|workspace| inbox_stream(install.streams, workspace));
+    let inboxes = inboxes.flat_map(|workspace| {
+        [inbox_stream, outbox_stream].map(|stream| stream(install.streams, workspace))
+    });
     let definitions = all_streams(install.streams).into_iter();
     let definitions = definitions.chain(optional_streams(install.streams));
     for mut definition in definitions.chain(inboxes) {

@@ -4,7 +4,10 @@
 
 use std::{collections::BTreeMap, ops::RangeInclusive, sync::Arc, time::Duration};
 
-use contracts::{position::StreamId, time::Timestamp};
+use contracts::{
+    position::{Position, Positions, StreamId},
+    time::Timestamp,
+};
 use futures::{FutureExt as _, future::try_join_all};
 use tokio::time::Instant;
 
@@ -65,9 +68,27 @@ impl<'a> Shipper<'a> {
         Self { cache, ..self }
     }
 
-    /// Subscribes to the requests of [`crate::Connection::await_backup`]. Respond to each after a later [`Self::ship`].
-    pub async fn requests(&self) -> Result<Box<dyn Requests>, StorageError> {
+    /// Subscribes to the requests of services from earlier releases, which do not watch [`Self::announce`]. Respond to each
+    /// after a later [`Self::ship`].
+    pub async fn legacy_requests(&self) -> Result<Box<dyn Requests>, StorageError> {
         Ok(self.journal.serve(BACKUP_SUBJECT, "shippers").await?)
+    }
+
+    /// Publishes how far the log is backed up, and returns whether a service [waits](crate::Connection::await_backup)
+    /// for the backup.
+    pub async fn announce(&self) -> bool {
+        let journal = self.journal;
+        let mut positions = Positions::start();
+        // After a reconnection, the same sequences can belong to other events.
+        if let Some(point) = &self.newest
+            && self.compared_in == Some(journal.link.epoch())
+        {
+            for stream in journal.count.streams() {
+                let sequence = point.shipped(stream).last;
+                positions.advance(Position { stream, sequence });
+            }
+        }
+        journal.announce_backed_up(&positions).await
     }
 
     /// Returns once the backup contains every event that was stored before the call. [`Archiver::migrate`] must have

@@ -22,7 +22,10 @@ use std::{io, sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use connection::version::is_new_enough;
-use contracts::{event::Service, operations::access::AccessRecord, position::StreamId};
+use contracts::{
+    caller::OUTCOME_STREAM_PREFIX, event::Service, operations::access::AccessRecord,
+    position::StreamId,
+};
 use futures::StreamExt as _;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use serde_json::{Value, json};
@@ -65,7 +68,7 @@ const UNACKNOWLEDGED_BYTES_MAX: usize = 1024 * 1024;
 const STREAM_PREFIX: &str = "CONTROL_PLANE";
 
 fn is_own_stream(name: &str) -> bool {
-    name.starts_with(STREAM_PREFIX) || name == ACCESS
+    name.starts_with(STREAM_PREFIX) || name.starts_with(OUTCOME_STREAM_PREFIX) || name == ACCESS
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -106,7 +109,7 @@ impl From<SnapshotError> for StorageError {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Stage {
     Inboxes,
-    /// Rejected messages and timers.
+    /// Rejected messages, outcomes and timers.
     RejectionsAndTimers,
     Log,
     Archive,
@@ -121,6 +124,7 @@ impl Stage {
         match stream {
             TIMERS | REJECTED => Self::RejectionsAndTimers,
             inbox if inbox.starts_with(INBOX) => Self::Inboxes,
+            outbox if outbox.starts_with(OUTCOME_STREAM_PREFIX) => Self::RejectionsAndTimers,
             ARCHIVE | LEGACY_BUDGETS => Self::Archive,
             OBJECTS => Self::Objects,
             ACCESS | contracts::shared_state::STREAM => Self::Independent,

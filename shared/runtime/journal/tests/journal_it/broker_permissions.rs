@@ -86,7 +86,10 @@ pub async fn empty_broker_with(
     ));
     users.push(user("installer", permissions::installer("installer")));
     users.push(user(OPERATOR, permissions::reader(streams)));
-    users.push(user("archiver", permissions::archiver("archiver", streams)));
+    users.push(user(
+        "archiver",
+        permissions::archiver("archiver", streams, &wanted().inboxes),
+    ));
     for (name, of) in [("events-reader", Some(acme())), ("events-of-all", None)] {
         users.push(user(name, permissions::events_reader(of.as_ref())));
     }
@@ -95,7 +98,7 @@ pub async fn empty_broker_with(
     let callers = callers.map(|(workspace, id)| {
         let id = id.parse().unwrap();
         let password = format!("{}-password", caller_name(&workspace, &id));
-        User::caller(&workspace, &id, password)
+        journal::broker::Caller::new(&workspace, &id, password)
     });
     let config = ServerConfig {
         encrypts_store: false,

@@ -5,13 +5,14 @@ use std::time::Duration;
 
 use async_nats::HeaderMap;
 use bytes::Bytes;
+use contracts::caller::CALLER_INBOX_PREFIX;
 use contracts::event::EventName;
 use futures::StreamExt as _;
 use journal::{
     Messaging as _, Streams as _,
     delivery::Message,
     jetstream::{ConnectError, ConnectOptions, Inbox, InstallOptions, install},
-    permissions::{CALLER_INBOX_PREFIX, CROSS_ACCOUNT_PREFIX, caller_name},
+    permissions::{CROSS_ACCOUNT_PREFIX, caller_name},
     request::{Reply, skill_subject},
 };
 use serde_json::{Value, json};
@@ -210,7 +211,7 @@ async fn a_small_store_has_room_for_the_inboxes_of_many_workspaces() {
         ..InstallOptions::new(count(1))
     };
     let installed = install(&options, many()).await.unwrap();
-    assert_eq!(installed.created.len(), 9 + 20);
+    assert_eq!(installed.created.len(), 9 + 2 * 20);
 
     // `install` updates an inbox that was created by an older version.
     let client = server.client().await;

@@ -35,6 +35,7 @@ mod shipping;
 mod starting;
 mod stored;
 mod storing;
+mod subjects;
 mod tiers;
 
 // Private modules are included here, because the library has no test binary of its own.

@@ -107,7 +107,9 @@ async fn connecting_fails_until_the_log_is_installed() {
             "CP_ACCESS_LOG",
             "CP_SHARED",
             "CONTROL_PLANE_INBOX_acme",
+            "CP_OUTCOMES_acme",
             "CONTROL_PLANE_INBOX_globex",
+            "CP_OUTCOMES_globex",
         ]
     );
     assert_eq!(

@@ -3657,8 +3657,8 @@ class PolicySimulateOutput(TypedDict):
     provisional: int
 
 Role = Literal[
-    "viewer", "submitter", "agent", "agent-host", "planner", "worker", "approver", "operator", "auditor", "admin",
-    "user-admin", "workspace-admin"
+    "viewer", "dashboard", "submitter", "agent", "agent-host", "planner", "worker", "approver", "operator", "auditor",
+    "admin", "user-admin", "workspace-admin"
 ]
 
 

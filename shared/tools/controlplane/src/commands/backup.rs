@@ -3,13 +3,18 @@
 
 use std::path::PathBuf;
 
-use client::failure::Failure;
+use anyhow::Context as _;
+use client::{failure::Failure, secrets::write_private_json};
 use contracts::{
     operations::backup::{RequireInput, RequireOutput},
     registry::OperationName,
 };
+use local::up::{client_settings::ClientSettings, directory::managed_passwords};
 use ops::{
-    backup::Backup,
+    backup::{
+        Backup,
+        passwords::{self, SavedPasswords},
+    },
     broker::BrokerArgs,
     doctor::{self, finding::State, setup::Setup},
     users::BACKUP,
@@ -71,11 +76,23 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
         Err(_) if args.broker.is_specified() => None,
         Err(failure) => return Err(failure),
     };
-    let options = args
-        .broker
-        .resolve(context.as_ref())
-        .required_options(BACKUP)?;
+    let is_context_broker = !args.broker.is_specified();
+    let broker = args.broker.resolve(context.as_ref());
+    let options = broker.required_options(BACKUP)?;
     let backup = Backup::create(&options, &directory, global.home_workspace(), None).await?;
+    let data = global.context_file().with_file_name("");
+    let managed = context.and_then(|it| managed_passwords(&data, &it));
+    if managed.is_some() && is_context_broker {
+        ClientSettings::back_up(&data, &directory)?;
+    }
+    let saved = broker
+        .passwords
+        .and_then(|it| SavedPasswords::collect(&it, false));
+    if let Some(saved) = saved {
+        let file = directory.join(passwords::FILE);
+        write_private_json(&file, &saved)
+            .with_context(|| format!("cannot write `{}`", file.display()))?;
+    }
     let taken_at = backup.taken_at;
     let size = backup.bytes();
     let report = json!({
@@ -83,7 +100,7 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
     });
     screen.print_result(&report, || {
         format!(
-            "backed up {} ({} MiB) to {}, including everything stored before {taken_at}\npasswords, keys and \
+            "backed up {} ({} MiB) to {}, including everything stored before {taken_at}\nkeys and \
              configuration files are not included: back them up separately\nthe backup is not encrypted, and later erasures do not cover it",
             count(backup.files.len() as u64, "stream"),
             size.div_ceil(1 << 20),

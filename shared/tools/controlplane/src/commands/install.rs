@@ -20,6 +20,7 @@ use journal::{
     layout::StreamCount,
 };
 use ops::{
+    included::IncludeDirectory,
     install::{
         Attachment, DurabilityLevel, Switch, attach_storage, describe_changes, install,
         parse_stream_count,
@@ -60,7 +61,8 @@ pub struct Args {
     /// for a new log
     #[arg(long, value_enum, value_name = "on|off", num_args = 0..=1, default_missing_value = "on", hide_possible_values = true)]
     republish: Option<Switch>,
-    /// Principals file that intake reads; each workspace in it gets an inbox for intents published over NATS
+    /// Principals file that intake reads; each workspace in it gets an inbox for intents published over NATS, and an
+    /// outbox for their outcomes
     #[arg(long, value_name = "FILE")]
     principals: Option<PathBuf>,
     #[command(flatten)]
@@ -163,11 +165,14 @@ pub struct BrokerConfigArgs {
     /// Directory with one password file per broker user; missing passwords are generated
     #[arg(long, value_name = "DIR")]
     passwords: PathBuf,
+    /// Write the accounts to this directory, for an existing server to include, instead of printing a configuration
+    #[arg(long, value_name = "DIR", conflicts_with_all = ["listen", "store", "encrypt_store", "durability", "tls_cert"])]
+    include: Option<PathBuf>,
     #[arg(long, default_value = "127.0.0.1:4222")]
     listen: String,
     /// Directory where the broker stores streams
-    #[arg(long, value_name = "DIR")]
-    store: String,
+    #[arg(long, value_name = "DIR", required_unless_present = "include")]
+    store: Option<String>,
     /// Encrypt the store with the key in the broker's environment variable `NATS_STORE_KEY`
     #[arg(long)]
     encrypt_store: bool,
@@ -224,9 +229,18 @@ pub fn broker_config(args: &BrokerConfigArgs) -> Result<(), Failure> {
         workers,
         events_reader: args.events_reader.clone(),
     };
+    let users = users(&passwords, &inputs)?;
+    let callers = principal_users(&passwords, &callers(&principals))?;
+    if let Some(path) = &args.include {
+        let directory = IncludeDirectory(path.clone());
+        directory.write(&users, &callers)?;
+        print_line(&format!("wrote `{}`", path.display()));
+        print_line(&directory.instructions(&[]));
+        return Ok(());
+    }
     let config = ServerConfig {
         listen: args.listen.clone(),
-        data_directory: args.store.clone(),
+        data_directory: args.store.clone().context("specify `--store`")?,
         encrypts_store: args.encrypt_store,
         durability: args.durability.durability(),
         tls: args
@@ -238,8 +252,8 @@ pub fn broker_config(args: &BrokerConfigArgs) -> Result<(), Failure> {
                 key_file,
                 client_ca_file: args.tls_client_ca.clone(),
             }),
-        users: users(&passwords, &inputs)?,
-        callers: principal_users(&passwords, &callers(&principals))?,
+        users,
+        callers,
     };
     print_line(config.render().trim_end());
     Ok(())

@@ -2,10 +2,11 @@
 //! service sees it.
 //!
 //! * `locations`: the source, and the storage of the restored log
-//! * `data_directory`: restores for `up`
+//! * `data_directory`: restores for `up`; `joined`: into a broker that `up` joins
 //! * `summary`: the output
 
 mod data_directory;
+mod joined;
 mod locations;
 mod summary;
 
@@ -72,6 +73,9 @@ pub struct Args {
     /// Password directory from `broker-config`
     #[arg(long, value_name = "DIR", requires = "nats_url")]
     nats_passwords: Option<PathBuf>,
+    /// Join that broker as `up` does, or `off` for `up`'s own [default: as the original]
+    #[arg(long, value_name = "DIR", conflicts_with_all = ["nats_passwords", "after_erase", "drill"])]
+    nats_include: Option<up::FileOrOff>,
     #[command(flatten)]
     nats_tls: NatsTls,
     /// Replicas per stream [default: the original's]
@@ -86,7 +90,7 @@ pub struct Args {
     #[command(flatten)]
     storage: StorageArgs,
     /// The original's checkpoint key
-    #[arg(long, value_name = "FILE", conflicts_with_all = ["nats_url", "drill"])]
+    #[arg(long, value_name = "FILE", conflicts_with = "drill")]
     checkpoint_key: Option<PathBuf>,
     /// Revoke what was granted after this time
     #[arg(long, value_name = "WHEN", value_parser = parse_timestamp, conflicts_with_all = ["unfinished", "after_erase"])]
@@ -117,6 +121,15 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
             "{at} is in the future: specify an earlier time with `--at`"
         )));
     }
+    let only_broker = args
+        .nats_url
+        .clone()
+        .filter(|_| args.nats_include.is_none());
+    if only_broker.is_some() && args.checkpoint_key.is_some() {
+        return Err(Failure::Usage(
+            "`--checkpoint-key` cannot be used with `--nats-url`, unless you specify `--nats-include`".to_owned(),
+        ));
+    }
     let source = Box::pin(locations::open_source(&args, screen)).await?;
     if args.after_erase && !source.backup().is_some_and(|it| it.is_erased) {
         return Err(Failure::Usage(
@@ -132,17 +145,21 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
     };
     run.accepted_losses().await?;
     let stop = Stop::on_signals()?;
-    let restored = match run.args.nats_url.clone() {
+    let restored = match only_broker {
         Some(url) => {
-            stop.run_until_stopped(Box::pin(run.restore_to_broker(url)))
-                .await
+            let restoring = Box::pin(run.restore_to_broker(url));
+            stop.run_until_stopped(restoring).await.map(Some)
         }
         None => Box::pin(run.restore_to_directory(&stop)).await,
     };
     if restored.is_err() {
         run.warn_if_fenced().await;
     }
-    run.print_summary(&restored?)
+    if let Some(restored) = restored? {
+        return run.print_summary(&restored);
+    }
+    run.print_kept_log();
+    Ok(())
 }
 
 impl Args {
@@ -165,6 +182,16 @@ impl Run {
             passwords: self.args.nats_passwords.clone().map(Passwords),
             streams: self.source.stream_count()?,
         };
+        let target = self.external_target()?;
+        if self.args.at.is_some() {
+            self.advise("use the principals file of that time, because intake applies it");
+        }
+        self.advise("if the backup is from an earlier release, run `controlplane install` on that broker; then start the services");
+        Box::pin(self.restore(&broker, self.args.replicas, target)).await
+    }
+
+    /// Returns the storage for a broker that has no default one.
+    fn external_target(&mut self) -> Result<Option<Settings>, Failure> {
         let target = locations::target(&self.args, &self.source).settings();
         if target.is_none() {
             if self.source.archive().is_some() || self.args.storage.is_specified() {
@@ -174,11 +201,7 @@ impl Run {
             }
             self.advise("the restored log has no continuous backup until you run `controlplane install --storage`");
         }
-        if self.args.at.is_some() {
-            self.advise("use the principals file of that time, because intake applies it");
-        }
-        self.advise("if the backup is from an earlier release, run `controlplane install` on that broker; then start the services");
-        Box::pin(self.restore(&broker, self.args.replicas, target)).await
+        Ok(target)
     }
 
     /// Loads the source into an empty broker, replays the log, and holds, resumes or cancels the unfinished executions.

@@ -46,6 +46,8 @@ pub async fn run(mut args: Args, global: &GlobalArgs) -> Result<(), Failure> {
     let directory = Directory::open(&args.data)?;
     let mut children = Children::new(screen, stop.force_token());
     let result = async {
+        // Intents that were queued meanwhile must meet the current rules and tools.
+        let pause = directory.pause_inboxes()?;
         let plane = stop
             .run_until_stopped(Box::pin(start(&directory, &args, screen, &mut children)))
             .await?;
@@ -54,6 +56,7 @@ pub async fn run(mut args: Args, global: &GlobalArgs) -> Result<(), Failure> {
         let reader = ops::log::reader_options(&plane.context)?;
         let serving = async {
             let plan = Box::pin(reloader.start(startup)).await;
+            drop(pause);
             for warning in reloader
                 .file()
                 .and_then(|it| bypassing_clients(it, global))

@@ -6,7 +6,7 @@ use client::{
     context::{BrokerUrl, NatsTls, absolute},
     failure::Failure,
 };
-use contracts::ids::WorkspaceId;
+use contracts::ids::{PrincipalId, WorkspaceId};
 use edge::config::names;
 use journal::layout::StreamCount;
 use ops::{
@@ -39,6 +39,21 @@ pub struct Args {
     /// Directory with one password file per user of that broker, as written by `broker-config`
     #[arg(long, value_name = "DIR", requires = "nats_url")]
     pub nats_passwords: Option<PathBuf>,
+    /// Join that broker: write the accounts that its configuration must include to this directory, and wait until it
+    /// has loaded them; saved with `--nats-url` for later starts
+    #[arg(
+        long,
+        value_name = "DIR",
+        requires = "nats_url",
+        conflicts_with = "nats_passwords"
+    )]
+    pub nats_include: Option<PathBuf>,
+    /// Add a service that publishes intents over NATS and receives their outcomes; may be repeated
+    #[arg(long = "publisher", value_name = "ID")]
+    pub publishers: Vec<PrincipalId>,
+    /// Add a service that subscribes to views over NATS; may be repeated
+    #[arg(long = "dashboard", value_name = "ID")]
+    pub dashboards: Vec<PrincipalId>,
     #[command(flatten)]
     pub nats_tls: NatsTls,
     /// Path to nats-server [default: version 2.12 or newer from PATH, otherwise a downloaded copy]

@@ -16,7 +16,7 @@ use journal::{
     broker::{ACCOUNT, ServerConfig},
     permissions::caller_name,
 };
-use ops::{install::DurabilityLevel, users::Passwords};
+use ops::{included::IncludeDirectory, install::DurabilityLevel, users::Passwords};
 use terminal::screen::Screen;
 use tokio::{io::AsyncWriteExt as _, process::Command, time::timeout};
 
@@ -172,8 +172,10 @@ pub async fn start(setup: &LocalSetup<'_>, children: &mut Children) -> Result<Br
         staging: (settings.durability == DurabilityLevel::Disk).then_some(staging),
         live_config: Some(LiveConfig {
             config,
-            file: config_file,
-            reloader,
+            location: ConfigLocation::Own {
+                file: config_file,
+                reloader,
+            },
         }),
     })
 }
@@ -218,31 +220,58 @@ fn child_spec(
 /// The configuration of the running broker.
 pub struct LiveConfig {
     pub config: ServerConfig,
-    file: PathBuf,
-    reloader: Reloader,
+    pub location: ConfigLocation,
+}
+
+pub enum ConfigLocation {
+    /// The file of a broker that this process has started.
+    Own { file: PathBuf, reloader: Reloader },
+    /// Only the users and accounts are written, and the broker's operator reloads it.
+    Included {
+        directory: IncludeDirectory,
+        screen: Screen,
+    },
 }
 
 impl LiveConfig {
-    /// Writes the configuration. Returns false if the file already had this content.
+    /// Writes the configuration. Returns false if it already had this content.
     pub fn write(&self) -> anyhow::Result<bool> {
-        let current =
-            fs::read_to_string(&self.file).context("cannot read the broker's configuration")?;
+        let config = &self.config;
+        let file = match &self.location {
+            ConfigLocation::Own { file, .. } => file,
+            ConfigLocation::Included { directory, .. } => {
+                return directory.write(&config.users, &config.callers);
+            }
+        };
+        let current = fs::read_to_string(file).context("cannot read the broker's configuration")?;
         // Keep the storage limit, which only a restart may change.
         let limit = current
             .lines()
             .find_map(|line| line.strip_prefix(STORE_LIMIT)?.parse().ok());
-        let text = self.config.render_with_store_limit(limit);
+        let text = config.render_with_store_limit(limit);
         if text != current {
-            write_private(&self.file, text.as_bytes())
+            write_private(file, text.as_bytes())
                 .context("cannot write the broker's configuration")?;
         }
         Ok(text != current)
     }
 
     pub async fn reload(&self) -> anyhow::Result<()> {
-        // Requests from a new account get responses only after the second reload.
-        self.reloader.reload().await?;
-        self.reloader.reload().await
+        match &self.location {
+            ConfigLocation::Own { reloader, .. } => {
+                // Requests from a new account get responses only after the second reload.
+                reloader.reload().await?;
+                reloader.reload().await
+            }
+            ConfigLocation::Included { directory, screen } => {
+                let text = format!(
+                    "the files in `{}` have changed: reload the server twice to apply them",
+                    directory.0.display()
+                );
+                screen.note("nats-server", &text);
+                Ok(())
+            }
+        }
     }
 }
 

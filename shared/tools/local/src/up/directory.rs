@@ -1,6 +1,7 @@
 //! The data directory of one control plane. It is private to its owner and used by one process at a time.
 
 use std::{
+    collections::BTreeSet,
     ffi::OsStr,
     fs::{self, DirBuilder, File, TryLockError},
     io::{self, ErrorKind, Read as _, Seek as _, Write as _},
@@ -16,12 +17,15 @@ use client::{
     failure::Failure,
     secrets::{read_json, write_private_json},
 };
-use contracts::ids::WorkspaceId;
+use contracts::{
+    ids::{PrincipalId, WorkspaceId},
+    registry::Role,
+};
 use journal::layout::StreamCount;
 use ops::{install::DurabilityLevel, users::Passwords};
 use serde::{Deserialize, Serialize};
 
-use super::{args::Args, disk, erasure_schedule};
+use super::{args::Args, disk, erasure_schedule, joined::Joined};
 
 /// An example plan. It uses `echo`, which is built into every executor.
 const EXAMPLE: &str = r#"{
@@ -34,6 +38,7 @@ const EXAMPLE: &str = r#"{
 /// The broker's store.
 pub(super) const STORE: &str = "broker/data";
 
+pub(super) const ADDRESSES: &str = "addresses.json";
 const LOCK: &str = "lock";
 pub(super) const CONNECTIONS: &str = "connections";
 pub(super) const PROJECT: &str = "project";
@@ -73,6 +78,14 @@ pub struct Directory {
     _lock: File,
 }
 
+pub struct InboxPause(PathBuf);
+
+impl Drop for InboxPause {
+    fn drop(&mut self) {
+        let _ = fs::remove_file(&self.0);
+    }
+}
+
 /// Settings that persist across restarts.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
@@ -99,6 +112,11 @@ pub struct Settings {
     /// The schedule of erasure runs, unless it is the default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub erase_at: Option<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub joined: Option<Joined>,
+    /// The roles that `--publisher` and `--dashboard` have given. Repeating an option does not undo a later change.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub services: BTreeSet<(PrincipalId, Role)>,
     /// See [`FORMAT`]. Missing in directories written by the first version.
     #[serde(default = "first_format")]
     format: u32,
@@ -168,7 +186,7 @@ impl Directory {
         }
         // Stale addresses from an earlier run would be mistaken for this run's.
         directory
-            .clear_run(&["address", "ports", SOCKET])
+            .clear_run(&["address", "ports", "pause", SOCKET])
             .context("cannot clear `run`")?;
         fs::write(directory.example(), EXAMPLE).context("cannot write the example file")?;
         // Add a `.gitignore`, because the directory contains secrets and may be inside a Git checkout.
@@ -243,6 +261,17 @@ impl Directory {
         self.root.join(RUN)
     }
 
+    pub(super) fn inbox_pause(&self) -> PathBuf {
+        self.run().join("inboxes.pause")
+    }
+
+    /// Keeps an intake that starts now from reading the inboxes, until the result is dropped.
+    pub fn pause_inboxes(&self) -> anyhow::Result<InboxPause> {
+        let file = self.inbox_pause();
+        File::create(&file).with_context(|| format!("cannot write `{}`", file.display()))?;
+        Ok(InboxPause(file))
+    }
+
     /// Returns the path of the Prometheus targets file.
     pub fn targets(&self) -> PathBuf {
         self.run().join("prometheus.json")
@@ -262,7 +291,7 @@ impl Directory {
 
     /// Returns the path of the file with the last broker and API addresses.
     pub fn addresses(&self) -> PathBuf {
-        self.root.join("addresses.json")
+        self.root.join(ADDRESSES)
     }
 
     /// Returns the path of the project's servers, as they were last applied.
@@ -340,6 +369,8 @@ impl Settings {
             bridges: Vec::new(),
             drafter: None,
             erase_at: None,
+            joined: None,
+            services: BTreeSet::new(),
             format: first_format(),
         });
         let fixed = |name: &str, is: String, wanted: Option<String>| match wanted {
@@ -389,6 +420,17 @@ impl Settings {
 
     pub(super) fn read(data: &Path) -> anyhow::Result<Self> {
         read_json(&data.join(SETTINGS))?.context("cannot read the settings")
+    }
+
+    pub(super) fn edit(directory: &Directory, edit: impl FnOnce(&mut Self)) -> anyhow::Result<()> {
+        let before = Self::read(directory.root())?;
+        let mut settings = before.clone();
+        edit(&mut settings);
+        if settings != before {
+            write_private_json(&directory.settings(), &settings)
+                .context("cannot write the settings")?;
+        }
+        Ok(())
     }
 
     /// Returns the bridge files that `up` serves for the data directory `data`.

@@ -15,10 +15,16 @@ use contracts::{
     principal::{PrincipalSource, effective_grants},
     registry::{Grant, Role},
 };
-use domain::principal::directory::Directory as Recorded;
+use domain::{catalogue::Catalogue, principal::directory::Directory as Recorded};
+use ops::{broker::BrokerSettings, principals_file::Location};
 use terminal::screen::Screen;
 
-use super::directory::{Directory, PRINCIPALS};
+use super::{
+    Args,
+    directory::{Directory, PRINCIPALS, Settings},
+    project::host::restore_tokens,
+    setup::LocalSetup,
+};
 
 /// In a data directory that predates [`DESKTOP_AGENT`], a second name for `submitter`, which `controlplane mcp` uses
 /// instead. Its clients keep their identity, because they own their pending calls and policies may refer to it.
@@ -90,6 +96,63 @@ pub fn load_or_create(
     Ok(identities)
 }
 
+/// Adds the principals of `--publisher` and `--dashboard`, or gives an existing one the role.
+pub fn add_services(
+    directory: &Directory,
+    settings: &Settings,
+    args: &Args,
+    identities: &mut BTreeMap<String, Identity>,
+    screen: Screen,
+) -> Result<(), Failure> {
+    let workspace = &settings.workspace;
+    let publishers = args.publishers.iter().map(|id| (id, Role::Agent));
+    let dashboards = args.dashboards.iter().map(|id| (id, Role::Dashboard));
+    for (id, role) in publishers.chain(dashboards) {
+        let was_added = settings.services.iter().any(|it| it.0 == *id);
+        let had_role = settings.services.contains(&(id.clone(), role));
+        let location = Location {
+            file: directory.principals(),
+            workspace: workspace.clone(),
+        };
+        location.edit(id, |credentials| {
+            if credentials.is_empty() && (was_added || identities.contains_key(id.as_str())) {
+                let text = format!(
+                    "`{id}` was revoked or is in the project file, so it is not added: use `user add`, or another name"
+                );
+                screen.note("warning", &text);
+            } else if credentials.is_empty() {
+                let identity = Identity {
+                    id: id.clone(),
+                    token: random_secret(),
+                    broker: None,
+                };
+                credentials.push(Credential {
+                    id: id.clone(),
+                    kind: ActorType::Service,
+                    workspace: workspace.clone(),
+                    roles: [].into(),
+                    grants: [].into(),
+                    token_hash: token_hash(&identity.token),
+                    added_at: None,
+                    not_after: None,
+                });
+                identities.insert(id.to_string(), identity);
+            }
+            if !had_role {
+                for credential in credentials {
+                    credential.roles.insert(role);
+                }
+            }
+            Ok(())
+        })?;
+        let file = directory.credentials();
+        write_private_json(&file, identities)
+            .with_context(|| format!("cannot write `{}`", file.display()))?;
+        Settings::edit(directory, |it| it.services.extend([(id.clone(), role)]))?;
+    }
+    Ok(())
+}
+
 /// Gives the generated administrator the role `user-admin`, unless someone can already manage users.
 fn appoint_user_administrator(
     directory: &Directory,
@@ -140,9 +203,26 @@ fn write_principals(
     })
 }
 
+/// Gives a new data directory the principals of an existing log. Returns what is left to the operator.
+pub async fn adopt(
+    setup: &LocalSetup<'_>,
+    broker: &BrokerSettings,
+    catalogue: &Catalogue,
+) -> Result<Vec<String>, Failure> {
+    restore_principals(setup.directory, catalogue.principals())?;
+    let workspace = &setup.settings.workspace;
+    Box::pin(restore_tokens(
+        setup.directory,
+        broker,
+        workspace,
+        catalogue,
+    ))
+    .await
+}
+
 /// Adds the principals that a restored log records for the principals file. Intake would otherwise record them as
 /// revoked. The generated identities keep their new tokens, but are otherwise as the log records them.
-pub fn restore_principals(directory: &Directory, recorded: &Recorded) -> Result<(), Failure> {
+fn restore_principals(directory: &Directory, recorded: &Recorded) -> Result<(), Failure> {
     let mut restored = Vec::new();
     for workspace in recorded.workspaces() {
         for (id, entry) in recorded.in_workspace(workspace) {

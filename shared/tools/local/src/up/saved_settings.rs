@@ -1,7 +1,7 @@
 //! The settings that `up` keeps in the storage, and their return after a restore.
 //!
 //! Any configuration file can contain a secret, for example in a URL or a command, so only an encrypted storage gets
-//! the files' content. Keys, users' tokens and the broker's passwords are never saved.
+//! the files' content. Keys and users' tokens are never saved, and broker passwords only in encrypted form.
 //!
 //! * `saver`: saves them whenever they change
 //! * [`last_generation`]: where they were saved
@@ -22,6 +22,7 @@ use client::{
 };
 use contracts::ids::WorkspaceId;
 use edge::config::names::IDENTITY_PROVIDERS_FILE;
+use ops::backup::passwords::SavedPasswords;
 use project::loaded::lock_path;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -31,6 +32,7 @@ use super::{
     bridges,
     directory::{CONNECTIONS, Directory, PROJECT, Settings, make_private},
     drafter,
+    joined::Joined,
     project::relocation::Original,
     setup::{check_destinations, check_slack_file},
     store_key::KeyRecord,
@@ -55,6 +57,8 @@ pub struct SavedSettings {
     identity_providers: Option<PathBuf>,
     /// The configuration files, with their content in base64 if it is saved.
     files: BTreeMap<PathBuf, Option<String>>,
+    #[serde(default)]
+    pub passwords: Option<SavedPasswords>,
 }
 
 struct Restoration<'a> {
@@ -72,6 +76,10 @@ impl SavedSettings {
 
     pub fn workspace(&self) -> &WorkspaceId {
         &self.settings.workspace
+    }
+
+    pub fn joined(&self) -> Option<&Joined> {
+        self.settings.joined.as_ref()
     }
 
     /// Applies the settings to a directory that will be moved to `destination`. Returns what is left to the operator.
@@ -131,6 +139,7 @@ impl Restoration<'_> {
         let restored = Settings::read(self.directory.root())?;
         settings.workspace = restored.workspace;
         settings.streams = restored.streams;
+        settings.joined = restored.joined;
         let is_encrypted = KeyRecord::of(self.directory.root())?.is_some();
         Ok(settings.save_format(self.directory, is_encrypted)?)
     }

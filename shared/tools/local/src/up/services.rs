@@ -257,6 +257,7 @@ fn environment(settings: &ServiceSettings<'_>, instance: Instance) -> Vec<(&'sta
         Service::Intake => {
             files.extend(authentication);
             files.push((names::SLACK_FILE, settings.slack.map(Path::to_owned)));
+            files.push((names::INBOX_PAUSE_FILE, Some(directory.inbox_pause())));
         }
         Service::Projector => {
             files.extend(authentication);

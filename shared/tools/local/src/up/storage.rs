@@ -61,8 +61,8 @@ pub(super) async fn start(
     if settings != Location::Directory(setup.directory.storage()).into() {
         setup.screen.note(TOPIC, &describe(&settings));
     }
-    // Several data directories can share an external broker, so none of them has the installation's settings.
-    if broker.is_managed {
+    // Several data directories can share a broker that they have not joined, so none has the installation's settings.
+    if broker.is_managed || setup.args.nats_include.is_some() {
         let saver = Saver::new(setup, connection.required_options(OPERATOR)?);
         children.start_task(|stop| saver.run(stop));
     }
@@ -95,7 +95,7 @@ pub(super) fn uses_environment(settings: &Settings) -> bool {
     matches!(settings.location, Location::Bucket(_)) && settings.credentials_file.is_none()
 }
 
-pub(super) async fn binding(reader: &ConnectOptions) -> Result<Option<Binding>, Failure> {
+pub async fn binding(reader: &ConnectOptions) -> Result<Option<Binding>, Failure> {
     let journal = Box::pin(JetStreamJournal::connect(reader))
         .await
         .map_err(connection_error)?;

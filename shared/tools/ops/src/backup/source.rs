@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use client::failure::Failure;
+use client::{failure::Failure, secrets::read_json};
 use contracts::{event::Service, time::Timestamp, wording::count};
 use journal::{
     Connection as _,
@@ -11,7 +11,11 @@ use journal::{
     layout::{ARCHIVE, StreamCount},
 };
 
-use super::{Backup, MANIFEST_FILE, snapshot_error, snapshot_path};
+use super::{
+    Backup, MANIFEST_FILE,
+    passwords::{self, SavedPasswords},
+    snapshot_error, snapshot_path,
+};
 use crate::{broker::BrokerSettings, log::connection_error, storage::failure};
 
 pub enum Source {
@@ -157,6 +161,14 @@ impl Source {
             // This is among the losses.
             Err(error) if error.is_damage() => Ok(None),
             saved => Ok(saved.map_err(failure)?.map(Vec::from)),
+        }
+    }
+
+    /// Returns the passwords in a full backup. Those in a storage are among its settings.
+    pub fn saved_passwords(&self) -> Result<Option<SavedPasswords>, Failure> {
+        match self {
+            Self::Full { directory, .. } => Ok(read_json(&directory.join(passwords::FILE))?),
+            Self::Storage(_) => Ok(None),
         }
     }
 

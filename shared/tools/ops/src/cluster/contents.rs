@@ -23,7 +23,9 @@ use super::{
     bundle::{self, Bundle, Readers, Services},
     directory::{self, Definition, Directory, ETC},
 };
-use crate::users::{GATEWAY, UserInputs, WORKER, callers, password_file, principal_users, users};
+use crate::users::{
+    GATEWAY, UserInputs, WORKER, callers, hash_passwords, password_file, principal_users, users,
+};
 
 const HEADER: &str = "# Written by `controlplane cluster join`, which overwrites changes.";
 
@@ -46,9 +48,6 @@ const RUNNER_SETTINGS: &str = "/etc/control-plane/project.env";
 
 const NGINX: &str = include_str!("../../../../../deploy/ingress/nginx.conf");
 const NGINX_TLS: &str = include_str!("../../../../../deploy/ingress/encrypted.conf");
-
-/// The lowest cost. The passwords have 256 random bits, so a higher one would only delay connections.
-const BCRYPT_COST: u32 = 4;
 
 pub(super) struct Contents<'a> {
     directory: &'a Directory,
@@ -402,12 +401,7 @@ fn broker_config(directory: &Directory, definition: &Definition) -> Result<Strin
         users: users(&passwords, &inputs)?,
         callers: principal_users(&passwords, &callers(&principals))?,
     };
-    for user in config.users.iter_mut().chain(&mut config.callers) {
-        let hash = bcrypt::hash(&user.password, BCRYPT_COST);
-        user.password = hash.map_err(|error| {
-            anyhow::anyhow!("cannot hash the password of `{}`: {error}", user.name)
-        })?;
-    }
+    hash_passwords(&mut config.users, &mut config.callers)?;
     Ok(config.render())
 }
 

@@ -6,7 +6,7 @@ use std::{
 };
 
 use bytes::Bytes;
-use contracts::{canonical::Digest, position::StreamId};
+use contracts::{canonical::Digest, position::StreamId, subject::Subject};
 use futures::FutureExt as _;
 use serde::de::IgnoredAny;
 use serde_json::json;
@@ -20,6 +20,7 @@ use crate::{
     generation::StorageError,
     jetstream::call::CallError,
     layout::{OBJECTS, REJECTED},
+    outbox::Origin,
 };
 
 /// A purge blocks appends for about 10 ms per window.
@@ -27,6 +28,8 @@ const PURGE_WINDOWS_MAX: u64 = 16;
 
 impl Sweeper<'_> {
     pub(super) async fn delete_from_broker(&self, due: &Due) -> Result<(), StorageError> {
+        // These come first, because a publisher can still read them.
+        self.delete_outcomes(&due.hidden).boxed().await?;
         let last = self.last_sequences(&due.hidden).boxed().await?;
         let objects = self.pad_objects().await?;
         for (stream, through) in self.pad_logs(&last).boxed().await? {
@@ -236,6 +239,21 @@ impl Sweeper<'_> {
                         .await?;
                 }
             }
+        }
+        Ok(())
+    }
+
+    async fn delete_outcomes(&self, due: &Hidden) -> Result<(), CallError> {
+        let is_erased = |origin: &Origin| {
+            let mut erasures = due.erasures.iter();
+            erasures.any(|it| origin.is_erased(&it.tombstones, &it.rejected_messages))
+        };
+        let records = due.erasures.iter().flat_map(|it| it.subject.parse());
+        let workspaces: BTreeSet<_> = records
+            .map(|it: Subject| it.aggregate.workspace().clone())
+            .collect();
+        for workspace in workspaces {
+            self.journal.erase_outcomes(&workspace, is_erased).await?;
         }
         Ok(())
     }

@@ -3,6 +3,7 @@
 use std::{collections::BTreeSet, time::Duration};
 
 use contracts::{
+    caller::{OUTCOME_ROOT, outcome_stream},
     ids::WorkspaceId,
     position::StreamId,
     shared_state,
@@ -21,6 +22,7 @@ use crate::{
     },
     layout::{ACCESS, ARCHIVE, LEGACY_BUDGETS, OBJECTS, REJECTED, StreamCount, TIMERS, inbox},
     legacy_budgets::LEGACY_BUDGETS_ROOT,
+    outbox::OUTCOMES_PER_KIND_MAX,
 };
 
 /// The metadata key for the stream count. It enables a clear error if a service starts with a different count.
@@ -379,6 +381,19 @@ pub(super) fn inbox_stream(count: StreamCount, workspace: &WorkspaceId) -> Strea
     // ID was already used by another principal. Duplicates are detected by the event's own `source` and `id`
     // instead.
     stream.set("duplicate_window", json!(100_000_000));
+    stream
+}
+
+/// Defines the outbox of a workspace. Like an inbox, it reveals its sequences to its clients.
+pub(super) fn outbox_stream(count: StreamCount, workspace: &WorkspaceId) -> StreamDefinition {
+    let subjects = [format!("{OUTCOME_ROOT}.{workspace}.>")];
+    let mut stream = StreamDefinition::named(outcome_stream(workspace), count, &subjects);
+    stream.set("retention", json!("workqueue"));
+    stream.set(DISCARD_NEW_PER_SUBJECT, json!(true));
+    stream.set(MAX_PER_SUBJECT, json!(OUTCOMES_PER_KIND_MAX));
+    // A publisher's progress replaces the previous one.
+    stream.set("allow_rollup_hdrs", json!(true));
+    stream.set("allow_direct", json!(false));
     stream
 }
 

@@ -5,7 +5,7 @@ use std::{
     ops::RangeInclusive,
 };
 
-use contracts::{canonical::Digest, position::StreamId};
+use contracts::{caller::OUTCOME_STREAM_PREFIX, canonical::Digest, position::StreamId};
 use serde_json::{Value, json};
 
 use super::{
@@ -16,6 +16,7 @@ use crate::{
     archive::{PARTS_ROOT, part},
     erased::Redaction,
     layout::{ARCHIVE, OBJECTS, REJECTED, TIMERS},
+    outbox::Origin,
     timer::Timer,
 };
 
@@ -52,6 +53,8 @@ impl Redaction {
             // `cp.timer.<state>.<service>.<aggregate>…`
             TIMERS => self.tombstone(subject, 4).is_none() || Timer::outlives_erasure(subject),
             REJECTED => !self.rejected_messages.contains(&message.sequence),
+            outbox if outbox.starts_with(OUTCOME_STREAM_PREFIX) => Origin::of(&message.content())
+                .is_none_or(|it| !it.is_erased(&self.tombstones, &self.rejected_messages)),
             // `cp.object.<digest>.<piece>`
             OBJECTS => subject
                 .split('.')

@@ -1,7 +1,8 @@
 //! Isolation checks for a workspace: its live feeds and inboxes must receive nothing from another workspace, and
 //! the broker must deny its users access to other subjects.
 
-use journal::permissions::{CALLER_INBOX_PREFIX, caller_name};
+use contracts::caller::CALLER_INBOX_PREFIX;
+use journal::permissions::caller_name;
 use testkit::user_client::{ReceivedMessage, UserClient};
 use tokio::{
     sync::{mpsc, watch},

@@ -3,7 +3,7 @@
 
 use std::{fs, os::unix::fs::PermissionsExt as _, path::Path};
 
-use journal::permissions::CALLER_INBOX_PREFIX;
+use contracts::caller::CALLER_INBOX_PREFIX;
 use testkit::{
     nats::{NatsServer, ServerOptions},
     process::Process,

@@ -5,6 +5,7 @@ use std::{collections::BTreeMap, fmt::Write as _, sync::Arc, time::Duration};
 
 use client::context::{BrokerUser, Context, Identity};
 use contracts::{
+    caller::CALLER_INBOX_PREFIX,
     event::{EventName, Service},
     ids::{ExecutionId, PrincipalId, WorkspaceId},
     position::Positions,
@@ -14,7 +15,7 @@ use contracts::{
 use journal::{
     Journal,
     history::ReadConsistency,
-    permissions::{CALLER_INBOX_PREFIX, caller_name, caller_subject},
+    permissions::{caller_name, caller_subject},
     tail::Scope,
 };
 use ops::users::password_file;

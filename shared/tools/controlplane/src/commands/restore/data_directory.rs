@@ -3,13 +3,18 @@
 use std::{fs, path::Path};
 
 use anyhow::Context as _;
+use auth::principals::Document;
 use client::{context::NatsTls, failure::Failure, secrets::write_private};
 use journal::permissions::OPERATOR;
 use local::up::{
-    self, broker, child::Children, directory::Directory, saved_settings::SavedSettings,
-    setup::LocalSetup,
+    self, broker, child::Children, client_settings::ClientSettings, directory::Directory,
+    saved_settings::SavedSettings, setup::LocalSetup,
 };
-use ops::{backup::restore::RestoreSummary, broker::BrokerSettings};
+use ops::{
+    backup::{passwords::SavedPasswords, restore::RestoreSummary, source::Source},
+    broker::BrokerSettings,
+    users::{Passwords, callers},
+};
 use terminal::{screen::shell_quote, stop::Stop};
 
 use super::{Run, locations};
@@ -19,11 +24,11 @@ use super::{Run, locations};
 const UNVERIFIED: &str = "restoring";
 
 impl Run {
-    /// Removes the partial data on failure.
+    /// Removes the partial data on failure. Returns `None` if the log did not need a restore.
     pub(super) async fn restore_to_directory(
         &mut self,
         stop: &Stop,
-    ) -> Result<RestoreSummary, Failure> {
+    ) -> Result<Option<RestoreSummary>, Failure> {
         let data = &self.args.data.clone();
         if fs::read_dir(data).is_ok_and(|mut entries| entries.next().is_some()) {
             return Err(Failure::Usage(format!(
@@ -50,7 +55,7 @@ impl Run {
         &mut self,
         path: &Path,
         stop: &Stop,
-    ) -> Result<RestoreSummary, Failure> {
+    ) -> Result<Option<RestoreSummary>, Failure> {
         let directory = Directory::open(path)?;
         let mut children = Children::new(self.screen, stop.force_token());
         let restored = stop
@@ -64,7 +69,7 @@ impl Run {
         &mut self,
         directory: &Directory,
         children: &mut Children,
-    ) -> Result<RestoreSummary, Failure> {
+    ) -> Result<Option<RestoreSummary>, Failure> {
         self.copy_checkpoint_key(directory)?;
         let saved = self.source.saved_settings().await?;
         let saved = saved.as_deref().map(SavedSettings::parse).transpose()?;
@@ -83,27 +88,32 @@ impl Run {
             ..up::Args::default()
         };
         let setup = LocalSetup::resolve(directory, &up_args, self.screen).await?;
-        let running = broker::start(&setup, children).await?;
-        let broker = BrokerSettings {
-            url: running.url,
-            tls: NatsTls::default(),
-            passwords: running.passwords,
-            streams,
+        let clients = match &self.source {
+            Source::Full { directory, .. } => ClientSettings::read(directory)?,
+            Source::Storage(_) => None,
         };
-        let target = locations::target(&self.args, &self.source);
-        // Otherwise, `up` attaches the default storage, after it has upgraded the streams.
-        let needs_storage = target.is_specified() || self.source.archive().is_some();
-        let target = needs_storage
-            .then(|| up::storage::for_restore(directory, &target))
-            .transpose()?;
-        let restored = Box::pin(self.restore(&broker, running.replicas, target)).await?;
+        let in_backup = self.source.saved_passwords()?;
+        let passwords = in_backup
+            .as_ref()
+            .or_else(|| saved.as_ref()?.passwords.as_ref());
+        let original = clients.as_ref().and_then(|it| it.joined.as_ref());
+        let original = original.or_else(|| saved.as_ref()?.joined());
+        let joined = self.select_joined(original)?;
+        let (broker, restored) = match &joined {
+            Some(joined) => {
+                if let Some(saved) = passwords {
+                    saved.restore_services(&Passwords(directory.secrets()))?;
+                }
+                let broker = Box::pin(joined.rejoin(&setup)).await?;
+                let restored = Box::pin(self.restore_joined(&broker)).await?;
+                (broker, restored)
+            }
+            None => Box::pin(self.restore_managed(&setup, children)).await?,
+        };
         // Replay has already reported a catalog that cannot be read.
         if let Ok(catalogue) = ops::log::catalogue(&broker.required_options(OPERATOR)?).await {
-            up::identities::restore_principals(directory, catalogue.principals())?;
-            let workspace = &setup.settings.workspace;
-            let tokens =
-                up::project::host::restore_tokens(directory, &broker, workspace, &catalogue);
-            self.advice.extend(Box::pin(tokens).await?);
+            let advice = up::identities::adopt(&setup, &broker, &catalogue).await?;
+            self.advice.extend(advice);
             if catalogue.principals().workspaces().next().is_none() {
                 let principals =
                     shell_quote(&self.args.data.join("principals.json").to_string_lossy());
@@ -114,14 +124,67 @@ impl Run {
                 ));
             }
         }
+        self.restore_passwords(directory, passwords)?;
+        if let Some(clients) = clients.filter(|_| !self.args.drill) {
+            clients.restore(directory)?;
+        }
         match saved {
             // The settings lead to the original's tools and recipients.
             _ if self.args.drill => {}
             Some(saved) => self.advice.extend(saved.restore(directory, &self.args.data)?),
             None => self.advise("the backup has no settings: repeat any `--bridge`, `--drafter`, `--durability`, `--erase-at` and `--notices` options, and connect the console's tools again"),
         }
-        self.advise_start();
+        self.advise_start(joined.is_none());
         Ok(restored)
+    }
+
+    async fn restore_managed(
+        &mut self,
+        setup: &LocalSetup<'_>,
+        children: &mut Children,
+    ) -> Result<(BrokerSettings, Option<RestoreSummary>), Failure> {
+        let running = broker::start(setup, children).await?;
+        let broker = BrokerSettings {
+            url: running.url,
+            tls: NatsTls::default(),
+            passwords: running.passwords,
+            streams: self.source.stream_count()?,
+        };
+        let target = locations::target(&self.args, &self.source);
+        // Otherwise, `up` attaches the default storage, after it has upgraded the streams.
+        let needs_storage = target.is_specified() || self.source.archive().is_some();
+        let target = needs_storage
+            .then(|| up::storage::for_restore(setup.directory, &target))
+            .transpose()?;
+        let restored = Box::pin(self.restore(&broker, running.replicas, target)).await?;
+        Ok((broker, Some(restored)))
+    }
+
+    fn restore_passwords(
+        &mut self,
+        directory: &Directory,
+        saved: Option<&SavedPasswords>,
+    ) -> Result<(), Failure> {
+        // The original's workers must not be able to connect to a drill.
+        if self.args.drill {
+            return Ok(());
+        }
+        let principals = Document::read(&directory.principals()).map_err(anyhow::Error::new)?;
+        let passwords = Passwords(directory.secrets());
+        let restored = saved.map(|it| it.restore(&passwords, &callers(&principals)));
+        let cause = match restored.transpose()? {
+            Some(true) => return Ok(()),
+            Some(false) => {
+                "only the original's checkpoint key can decrypt the old ones (`--checkpoint-key`)"
+            }
+            None => "the backup has none",
+        };
+        let secrets = self.args.data.join("secrets");
+        self.advise(format!(
+            "workers and NATS clients get new broker passwords, because {cause}; to keep one, write it to its file in `{}`",
+            secrets.display()
+        ));
+        Ok(())
     }
 
     fn copy_checkpoint_key(&self, directory: &Directory) -> Result<(), Failure> {
@@ -134,12 +197,12 @@ impl Run {
         Ok(copied.with_context(|| format!("cannot copy `{}`", file.display()))?)
     }
 
-    fn advise_start(&mut self) {
+    fn advise_start(&mut self, has_own_store: bool) {
         let may_need_key = self
             .source
             .original()
             .is_none_or(|it| it.settings.key_file.is_some());
-        if may_need_key && self.args.store_key.is_none() {
+        if has_own_store && may_need_key && self.args.store_key.is_none() {
             self.advise("the restored store is not encrypted: add `--store-key` to encrypt it");
         }
         if self.args.at.is_some() {
@@ -150,7 +213,9 @@ impl Run {
             Some(_) => "publisher key",
             None => "publisher and checkpoint keys",
         };
-        self.advise(format!("run `controlplane up --data {data}`; its own tokens, broker passwords and {keys} are new"));
+        self.advise(format!(
+            "run `controlplane up --data {data}`; its own tokens and {keys} are new"
+        ));
     }
 }
 

@@ -5,6 +5,7 @@ use std::time::Duration;
 use client::failure::Failure;
 use contracts::{ids::WorkspaceId, retention::RESTORE_HOLD};
 use ops::backup::restore::{Purpose, RestoreSummary, UnfinishedAction};
+use serde_json::json;
 use terminal::screen::{count, sanitize_text, shell_quote};
 use tokio::time::timeout;
 
@@ -68,6 +69,17 @@ impl Run {
         Err(Failure::Unsuccessful(
             "the log was restored, but replay found differences: review them before you start the control plane".to_owned(),
         ))
+    }
+
+    pub(super) fn print_kept_log(&self) {
+        self.screen.print_result(&json!({ "logKept": true }), || {
+            let mut lines = vec![
+                "the server still has the log, so only the data directory was restored, and no event is lost".to_owned(),
+                "stop the original if it still runs".to_owned(),
+            ];
+            lines.extend_from_slice(&self.advice);
+            lines.join("\n")
+        });
     }
 
     fn describe_original(&self) -> Option<String> {

@@ -62,7 +62,7 @@ impl Host for LocalHost<'_> {
 }
 
 /// Gives a restored data directory tokens for the project's people and agents. Returns what is left to the operator.
-pub async fn restore_tokens(
+pub(in crate::up) async fn restore_tokens(
     directory: &Directory,
     broker: &BrokerSettings,
     workspace: &WorkspaceId,

@@ -13,7 +13,7 @@ use base64::{Engine as _, engine::general_purpose::STANDARD};
 use client::{failure::Failure, secrets::read_json};
 use edge::config::names::IDENTITY_PROVIDERS_FILE;
 use journal::{generation::Generation, jetstream::ConnectOptions};
-use ops::storage::failure;
+use ops::{backup::passwords::SavedPasswords, storage::failure, users::Passwords};
 use project::{FILE_NAME, loaded::lock_path};
 use terminal::screen::{Screen, shell_quote};
 use tokio::time::{sleep, timeout};
@@ -43,10 +43,12 @@ pub struct Saver {
     /// The files that the settings specify.
     named: Vec<PathBuf>,
     options: Vec<String>,
+    passwords: Passwords,
     reader: ConnectOptions,
     screen: Screen,
     /// The files as they were when they were last saved.
     saved: Option<Stamps>,
+    saved_passwords: Stamps,
 }
 
 impl Saver {
@@ -79,6 +81,8 @@ impl Saver {
             reader,
             screen: setup.screen,
             saved: None,
+            passwords: Passwords(setup.directory.secrets()),
+            saved_passwords: Stamps::new(),
         }
     }
 
@@ -106,10 +110,11 @@ impl Saver {
 
     async fn save_changes(&mut self) -> Result<(), Failure> {
         let stamps = self.scan();
+        let passwords = stamp_all(SavedPasswords::files(&self.passwords));
         // A file that has disappeared is not a change, because its saved copy may be the only one.
         let is_current =
             |saved: &Stamps| stamps.iter().all(|(file, it)| saved.get(file) == Some(it));
-        if self.saved.as_ref().is_some_and(is_current) {
+        if self.saved.as_ref().is_some_and(is_current) && passwords == self.saved_passwords {
             return Ok(());
         }
         let current = binding(&self.reader)
@@ -124,6 +129,7 @@ impl Saver {
             .await
             .map_err(failure)?;
         self.saved = Some(stamps);
+        self.saved_passwords = passwords;
         Ok(())
     }
 
@@ -135,10 +141,7 @@ impl Saver {
             let entries = fs::read_dir(self.root.join(folder)).into_iter().flatten();
             files.extend(entries.flatten().map(|it| it.path()));
         }
-        files
-            .into_iter()
-            .filter_map(|file| Stamp::of(&file).map(|it| (file, it)))
-            .collect()
+        stamp_all(files)
     }
 
     fn collect(&self, stamps: &Stamps, is_encrypted: bool) -> anyhow::Result<SavedSettings> {
@@ -160,8 +163,16 @@ impl Saver {
             identity_providers: self.identity_providers.clone(),
             project: Some(self.project.clone()).filter(|it| stamps.contains_key(it)),
             files,
+            passwords: SavedPasswords::collect(&self.passwords, is_encrypted),
         })
     }
+}
+
+fn stamp_all(files: Vec<PathBuf>) -> Stamps {
+    files
+        .into_iter()
+        .filter_map(|file| Stamp::of(&file).map(|it| (file, it)))
+        .collect()
 }
 
 fn unremembered_options(args: &Args) -> Vec<String> {

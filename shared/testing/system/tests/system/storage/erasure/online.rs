@@ -2,7 +2,7 @@
 
 use std::{fs, path::Path, process::Command};
 
-use journal::permissions::CALLER_INBOX_PREFIX;
+use contracts::caller::CALLER_INBOX_PREFIX;
 use serde_json::{Value, json};
 use testkit::user_client::UserClient;
 
