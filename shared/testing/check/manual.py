@@ -207,7 +207,9 @@ def main() -> int:
     if "links" in options.parts:
         passed.append(run_parts([("links", check_links)], Processes()))
     if "tutorials" in options.parts:
-        passed += [check_tutorial(page, options.binaries) for page in sorted(TUTORIALS.glob("*.md"))]
+        # That tutorial needs several terminals, so `platform_story.py` runs it.
+        pages = [it for it in sorted(TUTORIALS.glob("*.md")) if it.name != "platform.md"]
+        passed += [check_tutorial(page, options.binaries) for page in pages]
     return 0 if passed and all(passed) else 1
 
 

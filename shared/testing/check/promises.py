@@ -15,12 +15,18 @@ sys.path.insert(0, str(Path(__file__).with_suffix("")))
 sys.path.append(str(Path(__file__).resolve().parents[1] / "chaos"))
 
 import bursts
-from call_promises import no_repeat_without_a_person, nothing_after_a_stop, one_outcome, runs_as_approved
+from call_promises import (
+    caller_learns_result,
+    no_repeat_without_a_person,
+    nothing_after_a_stop,
+    one_outcome,
+    runs_as_approved,
+)
 from deployments import DEPLOYMENTS, Deployment
 from harness import expect, run_parts
 from routes import ROUTES
 from rule_promises import same_verdict, stricter_at_once
-from table import Table
+from table import Call, Table
 from tools import options
 
 # The second promise comes last, because it leaves an edit incomplete.
@@ -30,6 +36,7 @@ PROMISES = {
     4: ("A message that may have been sent is not repeated without a person", no_repeat_without_a_person),
     5: ("What runs is what was approved", runs_as_approved),
     6: ("The caller, the log and the console state the same outcome, and it is true", one_outcome),
+    8: ("A caller can find its request and learn its result, also if it was refused", caller_learns_result),
     2: ("A stricter rule applies at once", stricter_at_once),
 }
 ABOUT_CALLS = (3, 4, 5, 6)
@@ -38,9 +45,10 @@ ABOUT_CALLS = (3, 4, 5, 6)
 def check(site: Deployment, names: list[str], promises: list[int]) -> None:
     routes = {name: ROUTES[name](site) for name in names}
     failures = 0
+    shared_calls: list[Call] = []
     for number in promises:
         title, promise = PROMISES[number]
-        table = Table(site, routes)
+        table = Table(site, routes, shared_calls)
         promise(table)
         print(f"{number}. {title}")
         for name in names:

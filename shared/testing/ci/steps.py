@@ -19,7 +19,8 @@ CONSOLE = ("services/adapters/console/*", "shared/sdk/typescript/src/operations.
 GATE_SEEDS = 200
 FULL_SEEDS = 2000
 # The end-to-end checks of the gate. Each is short, and covers a path that most users take.
-GATE_STORIES = ("promises", "browser", "project", "released-project", "tutorials", "clients", "sdk", "demo")
+GATE_STORIES = ("promises", "browser", "project", "released-project", "tutorials", "platform-tutorial", "clients",
+                "sdk", "demo")  # fmt: skip
 
 
 class Tier(enum.IntEnum):
@@ -166,6 +167,9 @@ def end_to_end() -> list[Check]:
                 local)  # fmt: skip
     packaged = ("deploy/packages/*", "deploy/production/*", "deploy/ingress/*", gateway, local)
     examples = "*/check/example_clients.py"
+    platform = ("deploy/demo/platform/*", "services/projector/src/outcomes*", "services/projector/src/views*",
+                "services/intake/src/inbox*", "shared/runtime/journal/src/*", "shared/tools/ops/src/*",
+                local)  # fmt: skip
     return [
         check("console", f"{CHECK}/console.py stories walk", *CONSOLE, gateway, "deploy/production/provider.py",
               needs=("chromium",)),
@@ -179,7 +183,7 @@ def end_to_end() -> list[Check]:
         check("bursts-services", f"{CHECK}/promises.py services --burst", *agents, "services/executor/src/*",
               load=Load.ALONE),
         check("recovery", "python3 shared/testing/chaos/recovery.py", *chaos, local, "shared/runtime/storage/*",
-              "shared/tools/ops/src/*", "services/projector/src/backup.rs", needs=("seaweedfs",)),
+              "shared/tools/ops/src/*", "shared/runtime/keeper/src/backup.rs", needs=("seaweedfs",)),
         check("frameworks", f"{CHECK}/frameworks.py", *agents, sdk, "deploy/demo/local-tools/*"),
         check("accounts", f"{CHECK}/accounts.py", *agents, local, gateway, "shared/runtime/auth/src/*",
               "services/adapters/console/src/*/accounts*", needs=("chromium",)),
@@ -192,6 +196,8 @@ def end_to_end() -> list[Check]:
               "shared/tools/local/src/runner*"),
         check("tutorials", f"{CHECK}/manual.py tutorials", "shared/docs/start/*", examples,
               "shared/tools/controlplane/src/*"),
+        check("platform", f"{CHECK}/platform_story.py failures", *platform, "shared/runtime/keeper/*"),
+        check("platform-tutorial", f"{CHECK}/platform_story.py tutorial", *platform, "shared/docs/start/platform.md"),
         check("browser", f"{CHECK}/console.py first-story", *CONSOLE, gateway, needs=("chromium",)),
         check("project", f"{CHECK}/project_story.py", *agents, local, gateway, "shared/tools/project/src/*",
               "shared/tools/controlplane/src/*"),

@@ -11,7 +11,7 @@ from pathlib import Path
 
 from deployments import WORKSPACE, until
 from office_project import Json
-from routes import Request
+from routes import NatsEvent, Request
 from table import ENDED, SETTLED, Call, Case, Table
 
 
@@ -147,18 +147,26 @@ def runs_in_its_session(table: Table) -> None:
         table.compare(call, "the number of runs as approved", table.runs(call), 1)
 
 
+# The outcome in the log and the console, the status of an MCP reply, and whether the effect happened.
+ENDINGS = {
+    ("drafts", "autonomous", "save"): ("done", "completed", True),
+    ("broken", "autonomous", "tag"): ("failed", "failed", False),
+    ("lost", "autonomous", "send"): ("unknown", "unknown", True),
+    ("payroll", "blocked", "save"): ("denied", "denied", False),
+}
+
+
+def calls_with_each_ending(table: Table) -> list[tuple[Call, tuple[str, str, bool]]]:
+    """Two promises share these calls, because a schedule takes up to a minute."""
+    cases = {Case("ann", f"data/{it[0]}", it[1], tool=it[2]): ending for it, ending in ENDINGS.items()}
+    if not table.shared_calls:
+        table.shared_calls += table.prepare(*cases)
+        table.send(table.shared_calls)
+    return [(it, cases[it.case]) for it in table.shared_calls]
+
+
 def one_outcome(table: Table) -> None:
-    # The outcome in the log and the console, the status of an MCP reply, and whether the effect happened.
-    expected = {
-        Case("ann", "data/drafts", "autonomous"): ("done", "completed", True),
-        Case("ann", "data/broken", "autonomous", tool="tag"): ("failed", "failed", False),
-        Case("ann", "data/lost", "autonomous", tool="send"): ("unknown", "unknown", True),
-        Case("ann", "data/payroll", "blocked"): ("denied", "denied", False),
-    }
-    calls = table.prepare(*expected)
-    table.send(calls)
-    for call in calls:
-        outcome, status, has_run = expected[call.case]
+    for call, (outcome, status, has_run) in calls_with_each_ending(table):
         table.compare(call, "whether it ran", table.has_run(call), has_run)
         table.compare(call, "the status in the reply", call.reply or status, status)
         # The line of an item precedes that of its batch.
@@ -166,6 +174,21 @@ def one_outcome(table: Table) -> None:
         table.compare(call, "the outcome in `log`", logged["outcome"], outcome)
         listed = table.site.api("execution.list", {"executionId": call.execution, "includeSummaries": True})
         table.compare(call, "the outcome in the console's list", listed["items"][0]["summary"]["outcome"], outcome)
+
+
+def caller_learns_result(table: Table) -> None:
+    for call, (outcome, _, _) in calls_with_each_ending(table):
+        route = table.routes[call.route]
+        # A caller that runs the tool itself gets the tool's own error.
+        if not (route.runs_tool and outcome in ("failed", "unknown")):
+            learned = until(partial(route.learn, call.request), f"the caller of {call} to learn its result")
+            table.compare(call, "the result that the caller learns", learned, outcome)
+    # Only here is a request accepted before it is read. On the other routes, the response has the error.
+    nats = table.routes.get("nats")
+    if isinstance(nats, NatsEvent):
+        call = Call("nats", Case("ann", "", "blocked"), Request("ann", ""))
+        nats.publish(call.request, {"workspaceId": "another"} | call.request.intent())
+        table.compare(call, "the result of an invalid event", nats.learn(call.request), "refused")
 
 
 @contextlib.contextmanager

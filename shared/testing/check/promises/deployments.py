@@ -14,7 +14,7 @@ from collections.abc import Callable
 from functools import partial
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any, ClassVar, TypeVar
 from urllib.error import HTTPError
 from urllib.request import Request, urlopen
 
@@ -54,9 +54,13 @@ class Provider(BaseHTTPRequestHandler):
     """Accepts the channel's replies, and records the calls to the connected API."""
 
     record: Path
+    # The last reply in each chat.
+    replies: ClassVar[dict[str, str]] = {}
 
     def do_POST(self) -> None:
-        self.rfile.read(int(self.headers["Content-Length"]))
+        message = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
+        if "text" in message:
+            self.replies[str(message["chat_id"])] = message["text"]
         self.accept()
 
     def do_GET(self) -> None:

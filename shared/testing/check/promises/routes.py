@@ -14,7 +14,7 @@ from typing import Any, cast
 from urllib.parse import parse_qs, urlencode, urlparse
 
 import office_tools
-from deployments import WORKSPACE, Deployment, post
+from deployments import WORKSPACE, Deployment, Provider, post
 from office_project import AGENT, CHANNEL_SECRET, PEOPLE, Json
 from tools import WITHIN_S
 
@@ -53,6 +53,8 @@ class Route(abc.ABC):
 
     def __init__(self, site: Deployment) -> None:
         self.site = site
+        # What the caller has received for each request, by its number.
+        self.received: dict[int, str] = {}
 
     @abc.abstractmethod
     def send(self, request: Request) -> str | None:
@@ -61,6 +63,14 @@ class Route(abc.ABC):
     def finish(self, request: Request) -> None:
         """Cleans up once the call has its verdict."""
         del request
+
+    def learn(self, request: Request) -> str | None:
+        """Returns the outcome, as the caller learns it with its own credentials and the identifiers that it has."""
+        return self.received.get(request.number)
+
+    def look_up(self, request: Request, execution: str) -> str:
+        query = {"executionId": execution, "includeSummaries": True}
+        return str(self.site.api("execution.get", query, request.person)["summary"]["outcome"])
 
 
 class Mcp(Route):
@@ -73,7 +83,9 @@ class Mcp(Route):
             async with self.connect(request.person, WAIT_S) as client:
                 return await request.call_tool(client)
 
-        return str(execution_of(asyncio.run(call())).get("status"))
+        status = str(execution_of(asyncio.run(call())).get("status"))
+        self.received[request.number] = "done" if status == "completed" else status
+        return status
 
 
 class McpOverStdio(Mcp):
@@ -143,7 +155,10 @@ class Hook(Route):
         inputs = {"file_path": request.path, "content": "text"}
         call = {"tool_name": "Write", "tool_input": inputs, "tool_use_id": str(next(numbers))}
         answer = self.event(request, "PreToolUse", **call)
+        if '"deny"' in answer.stdout:
+            self.received[request.number] = "denied"
         if answer.returncode == 0 and not answer.stdout:
+            self.received[request.number] = "done"
             self.event(request, "PostToolUse", tool_response=office_tools.save([request.path]), **call)
 
 
@@ -157,38 +172,69 @@ class InProcess(Route):
         tools = LocalTools("desk", url=self.site.url, token=self.site.tokens[request.person], wait=0)
         # The caller receives the tool's own error.
         with contextlib.suppress(RuntimeError):
-            tools.govern(getattr(office_tools, request.tool))([request.path])
+            result = str(tools.govern(getattr(office_tools, request.tool))([request.path]))
+            self.received[request.number] = "denied" if "not run: rule 1 denies" in result else result
 
 
 class HttpIntent(Route):
+    def intent(self, request: Request) -> Json:
+        return request.intent()
+
     def send(self, request: Request) -> None:
-        self.site.api("intent.submit", {"workspaceId": WORKSPACE} | request.intent(), request.person)
+        submitted = self.site.api("intent.submit", {"workspaceId": WORKSPACE} | self.intent(request), request.person)
+        self.received[request.number] = submitted["executionId"]
+
+    def learn(self, request: Request) -> str:
+        return self.look_up(request, self.received[request.number])
 
 
-class BatchItem(Route):
-    def send(self, request: Request) -> None:
-        batch = request.intent({"$item": "/path"}, forEach=[{"path": request.path}], maxItems=1, maxParallel=1)
-        self.site.api("intent.submit", {"workspaceId": WORKSPACE} | batch, request.person)
+class BatchItem(HttpIntent):
+    def intent(self, request: Request) -> Json:
+        return request.intent({"$item": "/path"}, forEach=[{"path": request.path}], maxItems=1, maxParallel=1)
 
 
 class NatsEvent(Route):
-    def send(self, request: Request) -> None:
+    @contextlib.asynccontextmanager
+    async def connect(self, person: str) -> AsyncIterator[Any]:
         import nats
+
+        user = f"{WORKSPACE}.{person}"
+        password = (self.site.passwords / f"{user}.password").read_text().strip()
+        broker = await nats.connect(self.site.nats_url, user=user, password=password)
+        yield broker
+        await broker.close()
+
+    def send(self, request: Request) -> None:
+        self.publish(request, {"workspaceId": WORKSPACE} | request.intent())
+
+    def publish(self, request: Request, intent: Json) -> None:
         from cloudevents.core.bindings.http import to_structured
         from cloudevents.core.formats.json import JSONFormat
         from cloudevents.core.v1.event import CloudEvent
 
         attributes = {"id": str(request.number), "source": "/office", "type": "controlPlane.intent.submit"}
-        message = to_structured(CloudEvent(attributes, {"workspaceId": WORKSPACE} | request.intent()), JSONFormat())
-        user = f"{WORKSPACE}.{request.person}"
-        password = (self.site.passwords / f"{user}.password").read_text().strip()
+        message = to_structured(CloudEvent(attributes, intent), JSONFormat())
 
         async def publish() -> None:
-            broker = await nats.connect(self.site.nats_url, user=user, password=password)
-            await broker.jetstream(timeout=WITHIN_S).publish(f"cp.inbox.{user}", message.body, headers=message.headers)
-            await broker.close()
+            async with self.connect(request.person) as broker:
+                subject = f"cp.inbox.{WORKSPACE}.{request.person}"
+                await broker.jetstream(timeout=WITHIN_S).publish(subject, message.body, headers=message.headers)
 
         asyncio.run(publish())
+
+    def learn(self, request: Request) -> str:
+        async def fetch() -> None:
+            async with self.connect(request.person) as broker:
+                api = broker.jetstream(prefix="cp.js")
+                outcomes = await api.pull_subscribe_bind(request.person, stream=f"CP_OUTCOMES_{WORKSPACE}")
+                while self.received.get(request.number, "waiting") == "waiting":
+                    [message] = await outcomes.fetch(timeout=WITHIN_S)
+                    outcome = json.loads(message.data)
+                    self.received[int(outcome["subject"])] = outcome["type"].removeprefix("controlPlane.outcome.")
+                    await message.ack_sync()
+
+        asyncio.run(fetch())
+        return self.received[request.number]
 
 
 class Channel(Route):
@@ -201,6 +247,11 @@ class Channel(Route):
         headers = {"X-Telegram-Bot-Api-Secret-Token": CHANNEL_SECRET}
         post(f"{self.site.url}/channels/chat", {"update_id": number, "message": message}, headers)
 
+    def learn(self, request: Request) -> str | None:
+        reply = Provider.replies.get(str(request.number), "").lower()
+        phrases = {"is unknown": "unknown", "was denied": "denied", "did not finish": "failed", "is done": "done"}
+        return next((outcome for it, outcome in phrases.items() if it in reply), None)
+
 
 class Schedule(Route):
     def send(self, request: Request) -> None:
@@ -209,6 +260,11 @@ class Schedule(Route):
 
     def finish(self, request: Request) -> None:
         self.site.api("schedule.disable", {"scheduleId": f"job-{request.number}"}, request.person)
+
+    def learn(self, request: Request) -> str:
+        schedules = self.site.api("schedule.list", {"includeDisabled": True, "limit": 500}, request.person)["items"]
+        [own] = [it for it in schedules if it["scheduleId"] == f"job-{request.number}"]
+        return self.look_up(request, own["lastRun"]["executionId"])
 
 
 # A schedule comes first, because it runs only at the next full minute.

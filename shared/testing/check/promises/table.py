@@ -40,9 +40,11 @@ class Call:
 
 
 class Table:
-    def __init__(self, site: Deployment, routes: dict[str, Route]) -> None:
+    def __init__(self, site: Deployment, routes: dict[str, Route], shared_calls: list[Call]) -> None:
         self.site = site
         self.routes = routes
+        # The calls that an earlier promise has made for a later one.
+        self.shared_calls = shared_calls
         self.failures: dict[str, list[str]] = defaultdict(list)
         # Why the promise cannot apply to a route.
         self.exemptions: dict[str, str] = {}
