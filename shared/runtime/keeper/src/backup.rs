@@ -143,7 +143,7 @@ async fn follow(
             BackupState::Off
         });
         has_shipped.send_replace(has_storage);
-        let is_announced = has_storage && host.journal.has_external_backup().await;
+        let is_announced = has_storage && shipper.is_external().await;
         if is_announced {
             shipper.announce().await;
         }

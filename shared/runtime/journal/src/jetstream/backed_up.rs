@@ -7,11 +7,9 @@ use std::time::Duration;
 
 use contracts::position::{Position, Positions};
 use futures::{StreamExt as _, future::try_join_all};
+use tokio::time::timeout;
 
-use super::{
-    call::{Backoff, CallError},
-    journal::JetStreamJournal,
-};
+use super::{call::Backoff, journal::JetStreamJournal};
 use crate::{Unavailable, request::BACKED_UP_SUBJECT};
 
 /// The time within which the broker reports that a message had no subscriber. A later report only costs a shipment.
@@ -20,11 +18,19 @@ const NO_SUBSCRIBER_TIMEOUT: Duration = Duration::from_millis(50);
 impl JetStreamJournal {
     /// Announces a position, and returns whether a service is watching.
     pub(super) async fn announce_backed_up(&self, positions: &Positions) -> bool {
+        let link = &self.link;
+        if !link.is_connected() {
+            return false;
+        }
+        // The NATS client would keep a request without a response in memory forever.
+        let Ok(mut reply) = link.reserve_reply().await else {
+            return false;
+        };
         let payload = positions.to_string().into();
-        let sent = self
-            .link
-            .call_within(NO_SUBSCRIBER_TIMEOUT, BACKED_UP_SUBJECT, payload);
-        matches!(sent.await, Err(CallError::Timeout))
+        let sent =
+            link.client
+                .publish_with_reply(BACKED_UP_SUBJECT, reply.subject.clone(), payload);
+        sent.await.is_ok() && timeout(NO_SUBSCRIBER_TIMEOUT, reply.next()).await.is_err()
     }
 
     /// Waits until the backup has every event that is stored now.

@@ -19,7 +19,7 @@ use super::{
     snapshot::SnapshotClient,
 };
 use crate::{
-    Messaging as _,
+    Connection as _, Messaging as _,
     archive::LIVE_AGE_MIN,
     format_error_chain,
     generation::{Generation, StorageError, window_file},
@@ -72,6 +72,11 @@ impl<'a> Shipper<'a> {
     /// after a later [`Self::ship`].
     pub async fn legacy_requests(&self) -> Result<Box<dyn Requests>, StorageError> {
         Ok(self.journal.serve(BACKUP_SUBJECT, "shippers").await?)
+    }
+
+    /// Returns whether services wait for this backup. That is known after the first [`Self::ship`].
+    pub async fn is_external(&self) -> bool {
+        self.journal.has_external_backup().await
     }
 
     /// Publishes how far the log is backed up, and returns whether a service [waits](crate::Connection::await_backup)
