@@ -10,6 +10,7 @@
 
 mod duplicates;
 mod refusal;
+mod revoked;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -23,6 +24,7 @@ use contracts::{
     ids::WorkspaceId,
     problem::{Code, Problem},
     registry::cloud_events::{BATCH, STRUCTURED},
+    time::Timestamp,
 };
 use edge::http::{
     admission::{Caller, Preauthenticated},
@@ -43,7 +45,11 @@ use telemetry::{
 };
 use tokio::{sync::Semaphore, task::JoinSet, time::sleep};
 
-use self::{duplicates::Duplicates, refusal::refuse};
+use self::{
+    duplicates::Duplicates,
+    refusal::refuse,
+    revoked::{is_revocation, require_current_holder},
+};
 use crate::{
     cloud_event,
     event::{self, RequestTrace},
@@ -303,7 +309,12 @@ fn should_retry(problem: &Problem, delivered: u64) -> bool {
 
 impl Shared {
     async fn process(&self, inbox: &Inbox, delivery: &Delivery, event: Result<Event, Problem>) {
-        let Message::Inbox { sequence, raw } = delivery.message.as_ref() else {
+        let Message::Inbox {
+            sequence,
+            stored_at,
+            raw,
+        } = delivery.message.as_ref()
+        else {
             return;
         };
         // The semaphore is never closed.
@@ -315,9 +326,12 @@ impl Shared {
             .min(10);
         let wait = RETRY_AFTER.saturating_mul(1 << times.saturating_sub(1));
         let wait = wait.min(RETRY_AFTER_MAX);
-        let settled = match self.submit(raw, event).await {
+        let settled = match self.submit(raw, *stored_at, event).await {
             Ok(()) => handle.ack().await,
-            Err(problem) if should_retry(&problem, delivery.delivery_count) => {
+            Err(problem)
+                if should_retry(&problem, delivery.delivery_count)
+                    && !is_revocation(intake, raw, &problem) =>
+            {
                 tracing::debug!(code = %problem.code, times, "inbox message will be retried");
                 handle.retry_later(wait).await
             }
@@ -341,7 +355,12 @@ impl Shared {
         }
     }
 
-    async fn submit(&self, raw: &Raw, event: Result<Event, Problem>) -> Result<(), Problem> {
+    async fn submit(
+        &self,
+        raw: &Raw,
+        stored_at: Timestamp,
+        event: Result<Event, Problem>,
+    ) -> Result<(), Problem> {
         let (workspace, principal) = sender(&raw.subject).ok_or_else(|| {
             Problem::new(Code::NotFound, "the subject does not identify a principal")
         })?;
@@ -350,6 +369,7 @@ impl Shared {
         let identity = authenticator
             .authenticate_broker_user(&workspace, &principal)
             .await?;
+        require_current_holder(intake, (&workspace, &principal), stored_at)?;
         let admitted = authenticator
             .admit(&Caller::preauthenticated(Preauthenticated(identity)))
             .await

@@ -8,6 +8,7 @@ use contracts::{
     ids::{EventId, WorkspaceId},
     position::Position,
     record::RecordedEvent,
+    time::Timestamp,
 };
 use tokio::time::Instant;
 
@@ -314,6 +315,7 @@ pub enum Message {
     /// An inbox message. Its content is untrusted.
     Inbox {
         sequence: u64,
+        stored_at: Timestamp,
         raw: Raw,
     },
     Unreadable {

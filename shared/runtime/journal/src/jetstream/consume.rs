@@ -467,7 +467,7 @@ impl Puller {
             headers: header_pairs(message.headers.as_ref()),
             payload: message.payload,
         };
-        match self.message(raw, metadata.sequence).await {
+        match self.message(raw, &metadata).await {
             Ok(message) => {
                 let delivery = Delivery {
                     message: Arc::new(message),
@@ -487,10 +487,17 @@ impl Puller {
         }
     }
 
-    async fn message(&self, raw: Raw, sequence: u64) -> Result<Message, Unavailable> {
+    async fn message(&self, raw: Raw, metadata: &DeliveryMetadata) -> Result<Message, Unavailable> {
+        let sequence = metadata.sequence;
         let stream = match self.source.kind {
             SourceKind::Events(stream) => stream,
-            SourceKind::Inbox => return Ok(Message::Inbox { sequence, raw }),
+            SourceKind::Inbox => {
+                return Ok(Message::Inbox {
+                    sequence,
+                    stored_at: metadata.stored_at,
+                    raw,
+                });
+            }
             SourceKind::Timers => {
                 return Ok(match Timer::from_bytes(&raw.payload) {
                     Ok(timer) => Message::Timer(timer),

@@ -224,6 +224,12 @@ added_at: Some(System.now()),
                 "\nto allow access over NATS, update the broker configuration with `controlplane broker-config --principals`"
             };
             print_token(screen, id, &token, advice);
+            if is_revoked || is_reused {
+                let note = format!(
+                    "`{id}` is the name of a revoked user, so it has no access over NATS until `up` or the services restart"
+                );
+                screen.with_notes_to_stderr().note("note", &note);
+            }
         }
     }
     if is_narrowed && !screen.is_json() {
