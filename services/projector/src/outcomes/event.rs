@@ -6,7 +6,7 @@ use auth::principals::Principal;
 use contracts::{
     event::Event,
     operations::{
-        execution::{ExecutionRecord, StepSummary},
+        execution::{ExecutionRecord, StepStatus, StepSummary},
         outcome::{OutcomeData, OutcomeEvent, OutcomeKind},
         summary::{Action, CallSummary, Outcome, PartKind, Sentence},
     },
@@ -99,6 +99,12 @@ fn describe(
     let mut steps = record.steps.iter().flatten();
     let has_effects = kind != OutcomeKind::Done && steps.any(StepSummary::has_lasting_effect);
     let next_action = summary.next.map(|it| it.action);
+    let mut error_code = record.failure.map(|it| it.code);
+    let mut next_action = next_action.filter(|it| !has_effects || *it != Action::Resubmit);
+    if kind == OutcomeKind::Done {
+        error_code = None;
+        next_action.take_if(|it| *it == Action::Retry);
+    }
     let data = OutcomeData {
         execution_id: Some(record.execution_id),
         version: Some(due.version),
@@ -106,9 +112,9 @@ fn describe(
         outcome: Some(summary.outcome),
         reason: summary.reason.filter(has_no_values).map(|it| it.text),
         step_id: summary.step_id,
-        error_code: record.failure.map(|it| it.code),
+        error_code,
         waiting_for: record.waiting_for,
-        next_action: next_action.filter(|it| !has_effects || *it != Action::Resubmit),
+        next_action,
         has_effects: has_effects.then_some(true),
         ..OutcomeData::new(summary.outcome_text, record.cloud_event)
     };
@@ -127,9 +133,13 @@ fn kind(record: &ExecutionRecord, outcome: Outcome) -> OutcomeKind {
     if record.may_have_been_done.is_some() || record.unchecked.is_some() {
         return OutcomeKind::Unknown;
     }
+    let mut steps = record.steps.iter().flatten();
+    let has_completed_all = steps.all(|it| it.status == StepStatus::Completed);
     match (record.status, outcome) {
         (_, Outcome::Unknown) => OutcomeKind::Unknown,
         (Status::Completed, _) => OutcomeKind::Done,
+        // An operator has resolved the last call without resuming the execution.
+        (Status::Failed, Outcome::Done) if has_completed_all => OutcomeKind::Done,
         (_, Outcome::Denied | Outcome::Rejected | Outcome::Expired) => OutcomeKind::Denied,
         (Status::Rejected, Outcome::NotRun) => OutcomeKind::Refused,
         (_, _) => OutcomeKind::Failed,

@@ -85,7 +85,8 @@ impl Dashboard {
     pub async fn end(self) {
         let problem = self.authorize().await.err();
         let problem = problem.unwrap_or_else(|| {
-            let (id, grant) = (&self.id, Grant::ViewSubscribe);
+            let id = &self.id;
+            let grant = Grant::ViewSubscribe;
             let detail = format!("`{id}` was revoked, or has lost the grant `{grant}`");
             Problem::new(Code::Forbidden, detail)
         });
