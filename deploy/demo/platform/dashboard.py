@@ -22,10 +22,17 @@ async def main() -> None:
     subscription = await ops.subscribe("cp.view.demo.board.*")
     views: dict[str, Any] = {}
     shown = ""
-    async for message in subscription.messages:
+    while True:
+        try:
+            message = await subscription.next_msg(timeout=10)
+        except TimeoutError:
+            print("out of date: no view has arrived for 10 seconds", flush=True)
+            shown = ""
+            continue
         views[message.subject.rpartition(".")[2]] = json.loads(message.data)
         if error := views.pop("error", None):
-            print("out of date:", error["detail"], flush=True)
+            print("out of date:", error["title"], error["detail"], flush=True)
+            shown = ""
         elif len(views) == 3 and render(views) != shown:
             shown = render(views)
             print(shown, flush=True)

@@ -27,7 +27,9 @@ pub enum ConnectError {
         "the broker limits messages to {found} bytes: set `max_payload` to at least {MESSAGE_BYTES_MAX}"
     )]
     MessageLimit { found: usize },
-    #[error("the stream `{stream}` is missing: run `controlplane install`")]
+    #[error(
+        "the stream `{stream}` is missing: run `controlplane install`, or `controlplane restore` if the broker has lost it"
+    )]
     Missing { stream: String },
     #[error(
         "the broker has data that it cannot open ({reason}): if its store is encrypted, restart it with the right key; \

@@ -5,14 +5,18 @@ import os
 import shutil
 import signal
 import subprocess
+from collections.abc import Callable
 from functools import partial
+from pathlib import Path
 from typing import Any
 
 from harness import expect
+from network import free_port
 from platform_site import TRACE_ID, Client, Json, Parts, Site, kinds, until
 from platform_tutorial import patched
 
 ECHO = "core.echo/echo"
+UP = ("controlplane", "up", "--yes", "--listen", "127.0.0.1:0")
 SECRET = "hunter2-correct-horse"
 # More than the broker stores for one publisher.
 BACKLOG = 4096 + 8
@@ -26,7 +30,7 @@ def bounce() -> str:
     raise RuntimeError("no such account")
 
 @skill.action(effect="external", risk="low")
-def mail() -> str:
+def mail(subject: str = "") -> str:
     raise RuntimeError("the mail server timed out")
 """
 
@@ -54,10 +58,11 @@ class Failures(Site):
             ("a revoked principal receives nothing more", self.revocation),
             ("a joined control plane recovers its data directory, its log, or both", self.recovery),
             ("a restore keeps passwords and unread outcomes", self.restore),
+            ("on a cluster, every stream has three replicas", self.cluster),
         ]
 
     def start_up(self, *options: str, ready: str = "Ctrl-C") -> None:
-        self.up = self.spawn("up", ["controlplane", "up", "--yes", "--listen", "127.0.0.1:0", *options], ready)
+        self.up = self.spawn("up", [*UP, *options], ready)
 
     def stop_up(self) -> None:
         self.up.terminate()
@@ -72,7 +77,7 @@ class Failures(Site):
         self.start_server()
         server = ("--nats-url", self.env["NATS_URL"], "--nats-include", "control-plane")
         services = ("--publisher", "billing", "--publisher", "shipping", "--dashboard", "board")
-        self.start_up(*server, *services, "--storage", "storage", ready="accounts.conf")
+        self.start_up(*server, *services, ready="accounts.conf")
         billing = 'include "control-plane/demo.billing.conf"'
         both = f'{billing}\n    include "control-plane/demo.shipping.conf"'
         self.config.write_text(patched(self.config.read_text()).replace(billing, both))
@@ -120,6 +125,11 @@ class Failures(Site):
         executions = {it.get("subject"): it["data"].get("executionId") for it in outcomes}
         self.run("controlplane", "execution", "resolve", executions["lost"], "call", "--done", "--reason", "it arrived")
         self.expect_outcomes(("lost", "done"))
+        shop.publish("kept", "bank/mail", {"subject": "another"})
+        [kept] = self.expect_outcomes(("kept", "unknown"))
+        resolve = ("execution", "resolve", kept["data"]["executionId"], "call", "--done", "--no-resume")
+        self.run("controlplane", *resolve, "--reason", "it arrived")
+        self.expect_outcomes(("kept", "done"))
         self.run("controlplane", "execution", "reject", executions["vote"], "--as", "ann", "--reason", SECRET, "--yes")
         shop.publish("done", ECHO, {"message": "another"})
         outcomes = self.expect_outcomes(("vote", "denied"), ("done", "refused"))
@@ -237,20 +247,26 @@ class Failures(Site):
         expect(not self.shop.fetch() and len(self.views) == seen, "a revoked principal receives messages")
         self.stop_up()
         self.run("nats-server", "-c", "nats.conf", "-t")
-        self.start_up("--dashboard", "board")
+        # The server has not been reloaded, so it still accepts the name.
+        self.shop.publish("stolen", ECHO, {"message": "hello"})
+        file = ("--principals", ".control-plane/principals.json", "--workspace", "demo")
+        self.run("controlplane", "user", "add", "billing", "--type", "service", "--role", "agent", *file)
+        self.start_up("--dashboard", "board", "--storage", "storage")
+        refusals = ("controlplane", "--json", "inbox", "refused", "--after", str(BACKLOG))
+        until(lambda: "revoked" in self.run(*refusals), "the refusal")
+        expect(not self.command("execution", "list", "--search", "stolen")["items"], "a revoked name's event ran")
         principals = (self.root / ".control-plane/principals.json").read_text()
         expect('"board"' not in principals, "an option has undone a revocation")
 
-    def refusal_of_up(self, *options: str) -> str:
-        self.start_up(*options, ready="")
-        expect(self.processes.wait(self.up, 60) != 0, "`up` has started", self.output("up"))
-        return self.output("up")
+    def refusal(self, *command: str) -> str:
+        process = self.spawn("refusal", list(command))
+        expect(self.processes.wait(process, 60) != 0, f"{command} has succeeded", self.output("refusal"))
+        return self.output("refusal")
 
-    def lose_store(self) -> None:
-        self.server.kill()
+    def change_store(self, change: Callable[[Path], object]) -> None:
+        self.server.terminate()
         self.processes.wait(self.server, 60)
-        [account] = self.root.glob("*/jetstream/CONTROL_PLANE")
-        shutil.rmtree(account)
+        change(self.root / "store/jetstream/CONTROL_PLANE")
         self.start_server()
 
     def expect_service(self, name: str, password: str | None) -> None:
@@ -266,25 +282,29 @@ class Failures(Site):
     def recovery(self) -> None:
         data = self.root / ".control-plane"
         server = ("--nats-url", self.env["NATS_URL"], "--nats-include", "control-plane")
+        restore = ("controlplane", "restore", "storage")
+        said = self.refusal(*restore, "--data", "beside")
+        expect("is running" in said, "a restore joins a running control plane", said)
         self.stop_up()
-        said = self.refusal_of_up(*server, "--data", "second")
+        said = self.refusal(*UP, *server, "--data", "second")
         expect("another control plane" in said, "a second control plane takes the server", said)
         password = (data / "secrets/worker.password").read_text()
         shutil.copy(data / "secrets/checkpoints.pem", self.root)
-        restore = ("controlplane", "restore", "storage")
 
+        self.change_store(lambda it: shutil.copytree(it, self.root / "older"))
         shutil.rmtree(data)
         said = self.run(*restore, "--checkpoint-key", "checkpoints.pem")
         expect("still has the log" in said, "the log was replaced", said)
         self.expect_service("without-directory", password)
 
-        self.lose_store()
-        said = self.refusal_of_up()
+        self.change_store(shutil.rmtree)
+        said = self.refusal(*UP)
         expect("does not have this control plane's log" in said, "`up` starts an empty log", said)
-        self.run(*restore, "--nats-url", self.env["NATS_URL"], "--nats-passwords", ".control-plane/secrets")
-        self.expect_service("without-store", password)
+        self.change_store((self.root / "older").rename)
+        said = self.refusal(*restore, "--data", "beside")
+        expect("would replace" in said, "an older store counts as the whole log", said)
 
-        self.lose_store()
+        self.change_store(shutil.rmtree)
         shutil.rmtree(data)
         self.run(*restore, "--checkpoint-key", "checkpoints.pem")
         self.expect_service("without-both", password)
@@ -330,3 +350,29 @@ class Failures(Site):
             until(partial(receives, billing, ("unread", "done")), "the unread outcome")
             billing.close()
             self.stop_up()
+
+    def cluster(self) -> None:
+        ports = [(free_port(), free_port()) for _ in range(3)]
+        routes = ", ".join(f'"nats://127.0.0.1:{it}"' for _, it in ports)
+        url = f"nats://127.0.0.1:{ports[0][0]}"
+
+        def configure(include: str) -> None:
+            for number, (client, route) in enumerate(ports):
+                (self.root / f"n{number}.conf").write_text(
+                    f"server_name: n{number}\nlisten: 127.0.0.1:{client}\njetstream {{ store_dir: n{number} }}\n"
+                    f"cluster {{ name: shop, listen: 127.0.0.1:{route}, routes: [{routes}] }}\n"
+                    f"accounts {{\n{include}\nSHOP {{ users: [{{ user: shop, password: shop }}] }}\n}}\n"
+                )
+
+        configure("")
+        servers = [self.spawn(f"n{it}", ["nats-server", "-c", f"n{it}.conf"], "Server is ready") for it in range(3)]
+        until(lambda: "metadata leader" in self.output("n0"), "the cluster's leader")
+        self.start_up("--data", "clustered", "--nats-url", url, "--nats-include", "included", ready="accounts.conf")
+        configure('include "included/accounts.conf"')
+        for server in servers:
+            server.send_signal(signal.SIGHUP)
+        self.processes.until(self.up, self.root / "up.log", "Ctrl-C")
+        self.stop_up()
+        for name in ("CONTROL_PLANE_CATALOGUE", "CONTROL_PLANE_INBOX_demo", "CP_OUTCOMES_demo"):
+            copies = list(self.root.glob(f"n?/jetstream/CONTROL_PLANE/streams/{name}"))
+            expect(len(copies) == len(servers), f"{name} has {len(copies)} replicas")

@@ -84,20 +84,21 @@ impl IncludeDirectory {
             "Add these lines to the server's configuration, with paths relative to that file, and reload the server:".to_owned(),
             "  accounts {".to_owned(),
             format!("    include \"{folder}/{ACCOUNTS_FILE}\""),
-            "    YOUR_ACCOUNT {".to_owned(),
         ];
         let placeholder = ["WORKSPACE.PRINCIPAL".to_owned()];
-        for name in if examples.is_empty() {
+        let names = if examples.is_empty() {
             &placeholder
         } else {
             examples
-        } {
-            let file = caller_file(name);
-            lines.push(format!(
-                "      include \"{folder}/{file}\"    # its users can act as {name}"
-            ));
+        };
+        for (number, name) in (1..).zip(names) {
+            lines.extend([
+                format!("    YOUR_ACCOUNT_{number} {{    # all of its users can act as {name}"),
+                format!("      include \"{folder}/{}\"", caller_file(name)),
+                "    }".to_owned(),
+            ]);
         }
-        lines.extend(["    }".to_owned(), "  }".to_owned()]);
+        lines.push("  }".to_owned());
         lines.join("\n")
     }
 }

@@ -9,7 +9,7 @@ use journal::{
     layout::StreamCount,
 };
 
-pub use self::storage::{Attachment, attach_storage};
+pub use self::storage::{Attachment, attach_storage, is_in_use};
 use crate::log::connection_error;
 
 #[derive(

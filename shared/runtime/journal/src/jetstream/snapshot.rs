@@ -277,6 +277,10 @@ impl SnapshotClient {
         }
     }
 
+    pub fn is_clustered(&self) -> bool {
+        self.link.client.server_info().cluster.is_some()
+    }
+
     /// Lists the names of the streams that belong in a backup, ordered by [`Stage`].
     pub async fn streams(&self) -> Result<Vec<String>, SnapshotError> {
         let mut names = self.stream_names().await?;

@@ -121,10 +121,10 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
             "{at} is in the future: specify an earlier time with `--at`"
         )));
     }
-    let only_broker = args
-        .nats_url
-        .clone()
-        .filter(|_| args.nats_include.is_none());
+    let only_broker = match args.nats_include {
+        Some(_) => None,
+        None => args.nats_url.clone(),
+    };
     if only_broker.is_some() && args.checkpoint_key.is_some() {
         return Err(Failure::Usage(
             "`--checkpoint-key` cannot be used with `--nats-url`, unless you specify `--nats-include`".to_owned(),
@@ -182,16 +182,6 @@ impl Run {
             passwords: self.args.nats_passwords.clone().map(Passwords),
             streams: self.source.stream_count()?,
         };
-        let target = self.external_target()?;
-        if self.args.at.is_some() {
-            self.advise("use the principals file of that time, because intake applies it");
-        }
-        self.advise("if the backup is from an earlier release, run `controlplane install` on that broker; then start the services");
-        Box::pin(self.restore(&broker, self.args.replicas, target)).await
-    }
-
-    /// Returns the storage for a broker that has no default one.
-    fn external_target(&mut self) -> Result<Option<Settings>, Failure> {
         let target = locations::target(&self.args, &self.source).settings();
         if target.is_none() {
             if self.source.archive().is_some() || self.args.storage.is_specified() {
@@ -201,7 +191,11 @@ impl Run {
             }
             self.advise("the restored log has no continuous backup until you run `controlplane install --storage`");
         }
-        Ok(target)
+        if self.args.at.is_some() {
+            self.advise("use the principals file of that time, because intake applies it");
+        }
+        self.advise("if the backup is from an earlier release, run `controlplane install` on that broker; then start the services");
+        Box::pin(self.restore(&broker, self.args.replicas, target)).await
     }
 
     /// Loads the source into an empty broker, replays the log, and holds, resumes or cancels the unfinished executions.

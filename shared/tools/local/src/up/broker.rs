@@ -265,7 +265,7 @@ impl LiveConfig {
             }
             ConfigLocation::Included { directory, screen } => {
                 let text = format!(
-                    "the files in `{}` have changed: reload the server twice to apply them",
+                    "the files in `{}` have changed: reload the server, twice if a new user must connect",
                     directory.0.display()
                 );
                 screen.note("nats-server", &text);

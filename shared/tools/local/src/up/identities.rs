@@ -101,7 +101,7 @@ pub fn add_services(
     directory: &Directory,
     settings: &Settings,
     args: &Args,
-    identities: &mut BTreeMap<String, Identity>,
+    identities: &BTreeMap<String, Identity>,
     screen: Screen,
 ) -> Result<(), Failure> {
     let workspace = &settings.workspace;
@@ -121,22 +121,17 @@ pub fn add_services(
                 );
                 screen.note("warning", &text);
             } else if credentials.is_empty() {
-                let identity = Identity {
-                    id: id.clone(),
-                    token: random_secret(),
-                    broker: None,
-                };
+                // The broker identifies the service. For HTTP, `user rotate` issues a token.
                 credentials.push(Credential {
                     id: id.clone(),
                     kind: ActorType::Service,
                     workspace: workspace.clone(),
                     roles: [].into(),
                     grants: [].into(),
-                    token_hash: token_hash(&identity.token),
+                    token_hash: token_hash(&random_secret()),
                     added_at: None,
                     not_after: None,
                 });
-                identities.insert(id.to_string(), identity);
             }
             if !had_role {
                 for credential in credentials {
@@ -145,9 +140,6 @@ pub fn add_services(
             }
             Ok(())
         })?;
-        let file = directory.credentials();
-        write_private_json(&file, identities)
-            .with_context(|| format!("cannot write `{}`", file.display()))?;
         Settings::edit(directory, |it| it.services.extend([(id.clone(), role)]))?;
     }
     Ok(())

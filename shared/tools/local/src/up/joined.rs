@@ -11,7 +11,10 @@ use client::{
     failure::Failure,
 };
 use contracts::caller::caller_name;
-use journal::{jetstream::SnapshotClient, permissions::OPERATOR};
+use journal::{
+    jetstream::{InstallOptions, SnapshotClient},
+    permissions::OPERATOR,
+};
 use ops::{
     broker::BrokerSettings,
     included::IncludeDirectory,
@@ -34,6 +37,8 @@ use super::{
 
 /// The interval between attempts to connect until the broker has loaded the accounts. It logs each of them.
 const RETRY_AFTER: Duration = Duration::from_secs(3);
+
+const CLUSTER_REPLICAS: u8 = 3;
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
@@ -83,9 +88,12 @@ impl Joined {
         } else if has_changed {
             live.reload().await?;
         }
-        let has_log = has_log(&broker).await?;
+        let (has_log, is_clustered) = inspect(&broker).await?;
         if !has_log && setup.directory.read_model().exists() {
             return Err(self.lost_log(setup));
+        }
+        if !has_log && is_clustered {
+            Box::pin(install_replicated(setup, &broker)).await?;
         }
         if has_log && is_first {
             Box::pin(take_over(setup, &broker)).await?;
@@ -161,10 +169,10 @@ impl Joined {
 
     fn lost_log(&self, setup: &LocalSetup<'_>) -> Failure {
         let url = &self.url;
-        let secrets = shell_quote(&setup.directory.secrets().to_string_lossy());
+        let data = shell_quote(&setup.directory.root().to_string_lossy());
         Failure::Unsuccessful(format!(
             "{url} does not have this control plane's log: check the server's `store_dir`\n\
-             if the log is lost, run `controlplane restore STORAGE --nats-url {url} --nats-passwords {secrets}`"
+             if the log is lost, run `controlplane restore {data} --data NEW_DIRECTORY`"
         ))
     }
 
@@ -201,7 +209,8 @@ impl Joined {
 /// Keeps the users of a log whose data directory is lost.
 async fn take_over(setup: &mut LocalSetup<'_>, broker: &BrokerSettings) -> Result<(), Failure> {
     let catalogue = ops::log::catalogue(&broker.required_options(OPERATOR)?).await?;
-    let (directory, screen) = (setup.directory, setup.screen);
+    let directory = setup.directory;
+    let screen = setup.screen;
     screen.note(
         "users",
         "the server has a log: its users are kept, but all broker passwords are new",
@@ -214,12 +223,42 @@ async fn take_over(setup: &mut LocalSetup<'_>, broker: &BrokerSettings) -> Resul
     Ok(())
 }
 
-async fn has_log(broker: &BrokerSettings) -> Result<bool, Failure> {
+/// Creates a log that survives the loss of a server. A stream's number of replicas is fixed.
+async fn install_replicated(
+    setup: &LocalSetup<'_>,
+    broker: &BrokerSettings,
+) -> Result<(), Failure> {
+    let options = InstallOptions {
+        replicas: Some(CLUSTER_REPLICAS),
+        ..InstallOptions::new(broker.streams)
+    };
+    let installer = broker.required_options(INSTALLER)?;
+    match ops::install::install(&installer, options).await {
+        Ok(_) => {
+            let text = format!("each stream has {CLUSTER_REPLICAS} replicas");
+            setup.screen.note("log", &text);
+        }
+        // A leaf node also reports a cluster.
+        Err(failure) => {
+            let text = format!(
+                "the log is not replicated, so only its backup survives the loss of a server: {}",
+                failure.chain()
+            );
+            setup.screen.note("warning", &text);
+        }
+    }
+    Ok(())
+}
+
+/// Returns whether the broker has a log, and whether it is a cluster.
+async fn inspect(broker: &BrokerSettings) -> Result<(bool, bool), Failure> {
     let client = SnapshotClient::open(&broker.required_options(INSTALLER)?).await;
     let client = client.map_err(connection_error)?;
     let streams = client.streams().await;
+    let is_clustered = client.is_clustered();
     client.close().await;
-    Ok(!streams.map_err(anyhow::Error::new)?.is_empty())
+    let has_log = !streams.map_err(anyhow::Error::new)?.is_empty();
+    Ok((has_log, is_clustered))
 }
 
 async fn is_accepted(broker: &BrokerSettings) -> Result<bool, Failure> {

@@ -86,8 +86,8 @@ impl<'a> LocalSetup<'a> {
             screen.note("traces", &text);
         }
         let listener = listener(directory, args.listen, screen).await?;
-        let mut identities = identities::load_or_create(directory, &settings.workspace, screen)?;
-        identities::add_services(directory, &settings, args, &mut identities, screen)?;
+        let identities = identities::load_or_create(directory, &settings.workspace, screen)?;
+        identities::add_services(directory, &settings, args, &identities, screen)?;
         let principals = Document::read(&directory.principals()).map_err(anyhow::Error::new)?;
         Ok(Self {
             directory,

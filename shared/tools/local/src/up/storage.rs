@@ -50,8 +50,10 @@ pub(super) async fn start(
         passwords: broker.passwords.clone(),
         streams: setup.settings.stream_count()?,
     };
-    let settings = if broker.is_managed {
-        Box::pin(attach_managed(setup, &connection)).await?
+    // Several data directories can share a broker that they have not joined, so none has the installation's settings.
+    let is_exclusive = broker.is_managed || setup.args.nats_include.is_some();
+    let settings = if is_exclusive {
+        Box::pin(attach_exclusive(setup, &connection)).await?
     } else {
         Box::pin(attach_external(setup, &connection)).await?
     };
@@ -61,8 +63,7 @@ pub(super) async fn start(
     if settings != Location::Directory(setup.directory.storage()).into() {
         setup.screen.note(TOPIC, &describe(&settings));
     }
-    // Several data directories can share a broker that they have not joined, so none has the installation's settings.
-    if broker.is_managed || setup.args.nats_include.is_some() {
+    if is_exclusive {
         let saver = Saver::new(setup, connection.required_options(OPERATOR)?);
         children.start_task(|stop| saver.run(stop));
     }
@@ -104,7 +105,7 @@ pub async fn binding(reader: &ConnectOptions) -> Result<Option<Binding>, Failure
     binding.map_err(failure)
 }
 
-async fn attach_managed(
+async fn attach_exclusive(
     setup: &LocalSetup<'_>,
     broker: &BrokerSettings,
 ) -> Result<Option<Settings>, Failure> {

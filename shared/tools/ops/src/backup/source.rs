@@ -1,15 +1,19 @@
 //! What a restore reads: a full backup, or the continuous backup in a storage.
 
-use std::path::{Path, PathBuf};
+use std::{
+    collections::BTreeMap,
+    path::{Path, PathBuf},
+};
 
 use client::{failure::Failure, secrets::read_json};
-use contracts::{event::Service, time::Timestamp, wording::count};
+use contracts::{event::Service, position::StreamId, time::Timestamp, wording::count};
 use journal::{
     Connection as _,
     generation::{Binding, Generation, Settings, StorageError, StoredArchive},
     jetstream::{JetStreamJournal, Recovery, Snapshot, SnapshotClient},
     layout::{ARCHIVE, StreamCount},
 };
+use serde_json::{Value, json};
 
 use super::{
     Backup, MANIFEST_FILE,
@@ -170,6 +174,17 @@ impl Source {
             Self::Full { directory, .. } => Ok(read_json(&directory.join(passwords::FILE))?),
             Self::Storage(_) => Ok(None),
         }
+    }
+
+    pub fn last_sequences(&self) -> BTreeMap<StreamId, u64> {
+        let mut ends = BTreeMap::new();
+        for snapshot in self.snapshots() {
+            let last = json!(snapshot)
+                .pointer("/state/last_seq")
+                .and_then(Value::as_u64);
+            ends.extend(StreamId::parse_name(&snapshot.stream).zip(last));
+        }
+        ends
     }
 
     pub(super) fn snapshots(&self) -> Vec<Snapshot> {

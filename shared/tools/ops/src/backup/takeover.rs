@@ -1,16 +1,14 @@
 //! Gives a restored log its storage, and fences the installation that it replaces.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::time::Duration;
 
 use client::failure::Failure;
-use contracts::position::StreamId;
 use edge::serve::restore::FENCE_INTERVAL;
 use host::clock::{Ambient as _, System};
 use journal::{
     generation::{Binding, Generation, Settings, StorageError},
     jetstream::{Recovery, Succession},
 };
-use serde_json::{Value, json};
 
 use super::{
     restore::Purpose,
@@ -168,8 +166,9 @@ async fn require_no_newer_events(erased: &Source, storage: &Settings) -> Result<
         Err(StorageError::NoBackup(_)) => return Ok(()),
         stored => Source::Storage(Box::new(stored.map_err(failure)?)),
     };
-    let ends = last_sequences(erased);
-    if last_sequences(&stored)
+    let ends = erased.last_sequences();
+    if stored
+        .last_sequences()
         .iter()
         .any(|(stream, last)| Some(last) > ends.get(stream))
     {
@@ -179,15 +178,4 @@ async fn require_no_newer_events(erased: &Source, storage: &Settings) -> Result<
         )));
     }
     Ok(())
-}
-
-fn last_sequences(source: &Source) -> BTreeMap<StreamId, u64> {
-    let mut ends = BTreeMap::new();
-    for snapshot in source.snapshots() {
-        let last = json!(snapshot)
-            .pointer("/state/last_seq")
-            .and_then(Value::as_u64);
-        ends.extend(StreamId::parse_name(&snapshot.stream).zip(last));
-    }
-    ends
 }

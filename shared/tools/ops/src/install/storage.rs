@@ -120,8 +120,8 @@ async fn change(
     Ok(remaining_copy(current, generation.binding()))
 }
 
-/// Also checks that the archiver has the permissions that the backup needs.
-async fn is_in_use(archiver: &ConnectOptions) -> Result<bool, Failure> {
+/// Returns whether a service is running. Also checks that the archiver has the permissions that the backup needs.
+pub async fn is_in_use(archiver: &ConnectOptions) -> Result<bool, Failure> {
     let client = SnapshotClient::open(archiver)
         .await
         .map_err(connection_error)?;

@@ -44,8 +44,8 @@ async fn install_creates_missing_streams_and_rejects_different_settings() {
     first.exits(0);
     let report = first.json();
     let made = report["made"].as_array().unwrap();
-    assert_eq!(made.len(), 11);
-    assert_eq!(made[10], "CONTROL_PLANE_INBOX_acme");
+    assert_eq!(made.len(), 12);
+    assert_eq!(made[10..], ["CONTROL_PLANE_INBOX_acme", "CP_OUTCOMES_acme"]);
     let second = install("2").json();
     assert_eq!(second["made"].as_array().unwrap().len(), 0);
     install("4").exits(1).stderr_has("2 streams");

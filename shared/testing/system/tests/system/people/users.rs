@@ -84,7 +84,7 @@ async fn a_user_can_be_added_rotated_and_revoked_without_a_restart() {
     world
         .type_in(&["user", "add", "maria", "--role", "root"])
         .exits(2)
-        .stderr_has("viewer, submitter");
+        .stderr_has("viewer, dashboard, submitter");
 }
 
 /// A principal of type `agent` cannot vote, even if its role permits voting.

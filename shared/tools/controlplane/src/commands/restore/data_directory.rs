@@ -5,7 +5,7 @@ use std::{fs, path::Path};
 use anyhow::Context as _;
 use auth::principals::Document;
 use client::{context::NatsTls, failure::Failure, secrets::write_private};
-use journal::permissions::OPERATOR;
+use journal::{generation::Settings, permissions::OPERATOR};
 use local::up::{
     self, broker, child::Children, client_settings::ClientSettings, directory::Directory,
     saved_settings::SavedSettings, setup::LocalSetup,
@@ -99,16 +99,26 @@ impl Run {
         let original = clients.as_ref().and_then(|it| it.joined.as_ref());
         let original = original.or_else(|| saved.as_ref()?.joined());
         let joined = self.select_joined(original)?;
-        let (broker, restored) = match &joined {
-            Some(joined) => {
-                if let Some(saved) = passwords {
-                    saved.restore_services(&Passwords(directory.secrets()))?;
-                }
-                let broker = Box::pin(joined.rejoin(&setup)).await?;
-                let restored = Box::pin(self.restore_joined(&broker)).await?;
-                (broker, restored)
+        let (broker, replicas) = if let Some(joined) = &joined {
+            if let Some(saved) = passwords {
+                saved.restore_services(&Passwords(directory.secrets()))?;
             }
-            None => Box::pin(self.restore_managed(&setup, children)).await?,
+            (Box::pin(joined.rejoin(&setup)).await?, self.args.replicas)
+        } else {
+            let running = broker::start(&setup, children).await?;
+            let broker = BrokerSettings {
+                url: running.url,
+                tls: NatsTls::default(),
+                passwords: running.passwords,
+                streams,
+            };
+            (broker, running.replicas)
+        };
+        let target = self.prepare_storage(directory)?;
+        let restored = if joined.is_some() && Box::pin(self.keeps_log(&broker)).await? {
+            None
+        } else {
+            Some(Box::pin(self.restore(&broker, replicas, target)).await?)
         };
         // Replay has already reported a catalog that cannot be read.
         if let Ok(catalogue) = ops::log::catalogue(&broker.required_options(OPERATOR)?).await {
@@ -125,7 +135,9 @@ impl Run {
             }
         }
         self.restore_passwords(directory, passwords)?;
-        if let Some(clients) = clients.filter(|_| !self.args.drill) {
+        if let Some(clients) = clients
+            && !self.args.drill
+        {
             clients.restore(directory)?;
         }
         match saved {
@@ -138,26 +150,13 @@ impl Run {
         Ok(restored)
     }
 
-    async fn restore_managed(
-        &mut self,
-        setup: &LocalSetup<'_>,
-        children: &mut Children,
-    ) -> Result<(BrokerSettings, Option<RestoreSummary>), Failure> {
-        let running = broker::start(setup, children).await?;
-        let broker = BrokerSettings {
-            url: running.url,
-            tls: NatsTls::default(),
-            passwords: running.passwords,
-            streams: self.source.stream_count()?,
-        };
+    fn prepare_storage(&self, directory: &Directory) -> Result<Option<Settings>, Failure> {
         let target = locations::target(&self.args, &self.source);
         // Otherwise, `up` attaches the default storage, after it has upgraded the streams.
         let needs_storage = target.is_specified() || self.source.archive().is_some();
-        let target = needs_storage
-            .then(|| up::storage::for_restore(setup.directory, &target))
-            .transpose()?;
-        let restored = Box::pin(self.restore(&broker, running.replicas, target)).await?;
-        Ok((broker, Some(restored)))
+        needs_storage
+            .then(|| up::storage::for_restore(directory, &target))
+            .transpose()
     }
 
     fn restore_passwords(

@@ -1,13 +1,12 @@
 //! Restores into an existing broker that `up` joins. That broker may have kept the log.
 
 use client::failure::Failure;
-use journal::jetstream::SnapshotClient;
+use edge::config::archive;
+use journal::{broker::ACCOUNT, jetstream::SnapshotClient, permissions::OPERATOR};
 use local::up::{joined::Joined, storage::binding};
 use ops::{
-    backup::restore::{RestoreSummary, UnfinishedAction},
-    broker::BrokerSettings,
-    log::connection_error,
-    users::INSTALLER,
+    backup::restore::UnfinishedAction, broker::BrokerSettings, install::is_in_use,
+    log::connection_error, users::INSTALLER,
 };
 
 use super::Run;
@@ -19,8 +18,11 @@ impl Run {
         original: Option<&Joined>,
     ) -> Result<Option<Joined>, Failure> {
         let args = &self.args;
+        if args.drill {
+            return Ok(None);
+        }
         let Some(include) = &args.nats_include else {
-            return Ok(original.filter(|_| !args.drill).cloned());
+            return Ok(original.cloned());
         };
         match (include.file()?, &args.nats_url) {
             (Some(include), Some(url)) => {
@@ -33,42 +35,53 @@ impl Run {
         }
     }
 
-    /// Returns `None` if the broker has kept the original's log, which no backup is newer than.
-    pub(super) async fn restore_joined(
-        &mut self,
-        broker: &BrokerSettings,
-    ) -> Result<Option<RestoreSummary>, Failure> {
-        let changes_log = self.args.at.is_some() || self.args.unfinished != UnfinishedAction::Hold;
-        if !changes_log && self.has_original_log(broker).await? {
-            return Ok(None);
-        }
-        let target = self.external_target()?;
-        let restoring = Box::pin(self.restore(broker, self.args.replicas, target));
-        restoring.await.map(Some)
-    }
-
-    async fn has_original_log(&self, broker: &BrokerSettings) -> Result<bool, Failure> {
-        let installer = broker.required_options(INSTALLER)?;
-        let client = SnapshotClient::open(&installer).await;
-        let client = client.map_err(connection_error)?;
-        let discarded = client.discard_unfinished_restore().await;
-        let streams = client.streams().await;
-        client.close().await;
-        if discarded
-            .and(streams)
-            .map_err(anyhow::Error::new)?
-            .is_empty()
-        {
+    /// Returns whether the broker has kept the original's log, so that only the data directory needs a restore.
+    pub(super) async fn keeps_log(&self, broker: &BrokerSettings) -> Result<bool, Failure> {
+        if !has_log(broker).await? {
             return Ok(false);
         }
-        // A log that a restore has replaced is older than its successor's backup.
-        let current = binding(&installer).await?;
-        Ok(match (current, self.source.original()) {
-            (Some(current), Some(original)) => {
-                current.installation == original.installation
-                    && current.generation >= original.generation
-            }
-            (_, original) => original.is_none(),
-        })
+        if is_in_use(&broker.required_options(archive::USER)?).await? {
+            return Err(Failure::Unsuccessful(format!(
+                "a control plane is running on {}: stop it, or pass `--drill` to test the backup",
+                broker.url
+            )));
+        }
+        let changes_log = self.args.at.is_some() || self.args.unfinished != UnfinishedAction::Hold;
+        if changes_log || !self.is_original(broker).await? {
+            return Err(Failure::Unsuccessful(format!(
+                "{} has a log that this restore would replace: stop the server, move `jetstream/{ACCOUNT}` out of its \
+                 `store_dir`, start it, and repeat the restore",
+                broker.url
+            )));
+        }
+        Ok(true)
     }
+
+    /// Returns whether the broker's log continues the backup.
+    async fn is_original(&self, broker: &BrokerSettings) -> Result<bool, Failure> {
+        let journal = ops::log::connect(&broker.required_options(OPERATOR)?).await?;
+        let mut is_complete = true;
+        for (stream, last) in self.source.last_sequences() {
+            let stored = journal.last_sequence(stream).await;
+            is_complete &= stored.map_err(anyhow::Error::new)? >= last;
+        }
+        journal.close().await;
+        let current = binding(&broker.required_options(INSTALLER)?).await?;
+        let is_same = self.source.original().is_none_or(|original| {
+            current.is_some_and(|it| {
+                it.installation == original.installation && it.generation >= original.generation
+            })
+        });
+        Ok(is_complete && is_same)
+    }
+}
+
+/// Removes what an interrupted restore has left.
+async fn has_log(broker: &BrokerSettings) -> Result<bool, Failure> {
+    let client = SnapshotClient::open(&broker.required_options(INSTALLER)?).await;
+    let client = client.map_err(connection_error)?;
+    let discarded = client.discard_unfinished_restore().await;
+    let streams = discarded.and(client.streams().await);
+    client.close().await;
+    Ok(!streams.map_err(anyhow::Error::new)?.is_empty())
 }

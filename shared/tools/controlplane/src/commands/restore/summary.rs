@@ -75,7 +75,6 @@ impl Run {
         self.screen.print_result(&json!({ "logKept": true }), || {
             let mut lines = vec![
                 "the server still has the log, so only the data directory was restored, and no event is lost".to_owned(),
-                "stop the original if it still runs".to_owned(),
             ];
             lines.extend_from_slice(&self.advice);
             lines.join("\n")
