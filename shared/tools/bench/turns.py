@@ -1,9 +1,10 @@
 #!/usr/bin/env python3
-"""Measures how long the cancellation of a fast batch takes, with and without the hints on `cp.turn`.
+"""Measures how quickly a plan of fast steps is cancelled, with and without the hints on `cp.turn`.
 
 To run without them, the broker denies that subject.
 """
 
+import contextlib
 import json
 import os
 import statistics
@@ -25,7 +26,7 @@ from network import free_port  # noqa: E402
 from tools import WITHIN_S, Check, options  # noqa: E402
 
 SAMPLES = 9
-ITEMS = 5000
+STEPS = 240
 
 
 class Turns(Check):
@@ -48,27 +49,32 @@ class Turns(Check):
         with urllib.request.urlopen(request, timeout=WITHIN_S) as response:
             return json.load(response)
 
-    def cancel_batch(self) -> float | None:
-        """Returns the seconds until the cancellation is stored, or None if it fails."""
-        step: dict[str, Any] = {"id": "say", "uses": "core.echo/echo", "with": {"message": {"$item": "/text"}}}
-        step |= {"forEach": [{"text": str(it)} for it in range(ITEMS)], "maxItems": ITEMS, "maxParallel": 16}
-        submitted = self.api("intent.submit", {"workspaceId": "demo", "text": "Echo", "draft": {"steps": [step]}})
+    def cancel_plan(self) -> tuple[float, int]:
+        """Returns the seconds until the response, and the number of steps that completed meanwhile."""
+        echo = {"uses": "core.echo/echo", "with": {"message": "hello"}}
+        steps = [echo | {"id": f"s{it}", "needs": [f"s{it - 1}"] if it else []} for it in range(STEPS)]
+        submitted = self.api("intent.submit", {"workspaceId": "demo", "text": "Echo", "draft": {"steps": steps}})
         execution = {"executionId": submitted["executionId"]}
-        while self.api("execution.get", execution)["execution"].get("version", 0) < 200:
-            time.sleep(0.1)
+
+        def completed() -> int:
+            found = self.api("execution.get", execution)["execution"].get("steps", [])
+            return sum(it["status"] == "completed" for it in found)
+
+        while (before := completed()) == 0:
+            time.sleep(0.01)
         started = time.monotonic()
-        try:
+        # The plan may end first.
+        with contextlib.suppress(urllib.error.HTTPError):
             self.api("execution.cancel", execution | {"cancelledBy": "submitter"})
-        except urllib.error.HTTPError:
-            return None
-        return time.monotonic() - started
+        return time.monotonic() - started, completed() - before
 
     def measure(self, *, has_turns: bool) -> None:
         self.deploy(has_turns=has_turns)
-        samples = [self.cancel_batch() for _ in range(SAMPLES)]
-        stored = sorted(it for it in samples if it is not None)
-        times = f", median {statistics.median(stored):.2f} s, maximum {stored[-1]:.2f} s" if stored else ""
-        print(f"{'with' if has_turns else 'without'} turns: {len(stored)} of {SAMPLES} cancellations stored{times}")
+        seconds, steps = zip(*(self.cancel_plan() for _ in range(SAMPLES)), strict=True)
+        print(
+            f"{'with' if has_turns else 'without'} turns: median {statistics.median(seconds):.2f} s; further steps:"
+            f" median {statistics.median(steps)}, maximum {max(steps)}"
+        )
 
 
 def main() -> int:
