@@ -96,25 +96,3 @@ fn imports_key(index: usize) -> String {
         .collect();
     reversed.into_iter().rev().collect()
 }
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_keys_of_callers_differ_from_each_other_and_from_the_usual_ones() {
-        let keys: BTreeSet<_> = (0..126).map(imports_key).collect();
-        assert_eq!(keys.len(), 126);
-        assert!(keys.iter().all(|it| it.eq_ignore_ascii_case("imports")));
-        assert!(!keys.contains("imports") && !keys.contains("Imports"));
-    }
-
-    #[test]
-    fn a_new_caller_does_not_take_the_key_of_another() {
-        let earlier = "# Generated\n    IMPORTS: [\n    ]\n".to_owned();
-        assert_eq!(
-            assign_keys([None, Some(&earlier), None].into_iter()),
-            ["IMPORTs", "IMPORTS", "IMPORtS"]
-        );
-    }
-}

@@ -25,6 +25,7 @@ mod erasing;
 mod faults;
 mod following;
 mod grouping;
+mod included;
 mod lagging;
 mod latest;
 mod links;
