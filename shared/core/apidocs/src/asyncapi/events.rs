@@ -12,8 +12,8 @@ use contracts::{
 use serde_json::{Value, json};
 
 use super::parts::{
-    self, Parts, const_schema, description, headers, inline_schema, message_references,
-    optional_header, required_header, security, string_schema, tag_list, tracestate,
+    Parts, const_schema, description, headers, inline_schema, optional_header, required_header,
+    security, string_schema, tag_list, tracestate,
 };
 use crate::components::{pascal_case, reference, with_field};
 
@@ -81,19 +81,9 @@ fn add_event(parts: &mut Parts, event: EventName) {
     let kind = kind.as_str();
     let address =
         format!("{REPUBLISHED_ROOT}.{{workspace}}.{kind}.{{shard}}.{{{id}}}.{{version}}.{event}");
-    parts.add_channel(&name, Some(&address), &text, [name.as_str()]);
-    parts.add_operation(
-        &name,
-        json!({
-            "action": "receive",
-            "channel": parts::reference(&["channels", &name]),
-            "messages": message_references(&name, &[&name]),
-            "summary": key,
-            "description": text,
-            "security": security("eventsReader"),
-            "tags": tag_list(TAG),
-        }),
-    );
+    let fields =
+        json!({ "summary": key, "security": security("eventsReader"), "tags": tag_list(TAG) });
+    parts.add_subscription(&name, &address, &text, fields);
 }
 
 fn event_headers() -> Value {

@@ -7,7 +7,7 @@ use contracts::{
 };
 use serde_json::json;
 
-use super::parts::{Parts, message_references, reference, security, tag_list};
+use super::parts::{Parts, security, tag_list};
 
 pub(super) const TAG: (&str, &str) = (
     "outcomes",
@@ -34,17 +34,10 @@ pub(super) fn add(parts: &mut Parts) {
          principal's name. An outcome can be delivered more than once, with the same `id`."
     );
     let address = format!("{OUTCOME_ROOT}.{{workspace}}.{{principal}}.{{outcome}}");
-    parts.add_channel(NAME, Some(&address), &description, [NAME]);
-    parts.add_operation(
-        NAME,
-        json!({
-            "action": "receive",
-            "channel": reference(&["channels", NAME]),
-            "messages": message_references(NAME, &[NAME]),
-            "summary": "Receive the outcomes of published intents",
-            "description": description,
-            "security": security("principal"),
-            "tags": tag_list(TAG),
-        }),
-    );
+    let fields = json!({
+        "summary": "Receive the outcomes of published intents",
+        "security": security("principal"),
+        "tags": tag_list(TAG),
+    });
+    parts.add_subscription(NAME, &address, &description, fields);
 }

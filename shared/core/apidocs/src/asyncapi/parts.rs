@@ -62,6 +62,27 @@ impl Parts {
     pub(super) fn add_operation(&mut self, name: &str, operation: Value) {
         self.operations.insert(name.to_owned(), operation);
     }
+
+    /// Adds a channel that has the message `name`, and the operation that receives it. `fields` complete the operation.
+    pub(super) fn add_subscription(
+        &mut self,
+        name: &str,
+        address: &str,
+        description: &str,
+        fields: Value,
+    ) {
+        self.add_channel(name, Some(address), description, [name]);
+        let mut operation = json!({
+            "action": "receive",
+            "channel": reference(&["channels", name]),
+            "messages": message_references(name, &[name]),
+            "description": description,
+        });
+        if let (Some(operation), Value::Object(fields)) = (operation.as_object_mut(), fields) {
+            operation.extend(fields);
+        }
+        self.add_operation(name, operation);
+    }
 }
 
 pub(super) fn reference(path: &[&str]) -> Value {

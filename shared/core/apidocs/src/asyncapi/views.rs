@@ -7,7 +7,7 @@ use contracts::{
 };
 use serde_json::{Value, json};
 
-use super::parts::{self, JSON, Parts, message_references, security, tag_list};
+use super::parts::{JSON, Parts, security, tag_list};
 use crate::components::{component_name, reference};
 
 pub(super) const TAG: (&str, &str) = (
@@ -54,17 +54,10 @@ fn add_view(parts: &mut Parts, name: &str, suffix: &str, description: &str, payl
         json!({ "name": name, "contentType": JSON, "payload": payload }),
     );
     let address = format!("{VIEW_ROOT}.{{workspace}}.{{principal}}.{suffix}");
-    parts.add_channel(&name, Some(&address), description, [name.as_str()]);
-    parts.add_operation(
-        &name,
-        json!({
-            "action": "receive",
-            "channel": parts::reference(&["channels", &name]),
-            "messages": message_references(&name, &[&name]),
-            "description": description,
-            "security": security("principal"),
-            "tags": tag_list(TAG),
-            "x-grant": Grant::ViewSubscribe.as_str(),
-        }),
-    );
+    let fields = json!({
+        "security": security("principal"),
+        "tags": tag_list(TAG),
+        "x-grant": Grant::ViewSubscribe.as_str(),
+    });
+    parts.add_subscription(&name, &address, description, fields);
 }
