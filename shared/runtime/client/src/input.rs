@@ -30,8 +30,9 @@ impl InputText {
 
     /// Reads a file, standard input (`-`), or inline JSON. Error messages refer to inline JSON as `name`.
     pub fn read_argument(argument: &str, name: &str) -> Result<Self, Failure> {
-        let is_list = argument.trim_start().starts_with('[') && !Path::new(argument).exists();
-        if is_list || argument.trim_start().starts_with('{') {
+        let text = argument.trim_start();
+        let is_value = text.starts_with(['[', '"']) || serde_json::from_str::<Value>(text).is_ok();
+        if text.starts_with('{') || (is_value && !Path::new(argument).exists()) {
             return Ok(Self {
                 name: name.to_owned(),
                 text: argument.to_owned(),
