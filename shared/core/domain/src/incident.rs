@@ -17,6 +17,9 @@ pub const INVARIANT_VIOLATED: &str = "INVARIANT_VIOLATED";
 /// The incident code for a rollback that left an effect in place.
 pub const COMPENSATION_FAILED: &str = "COMPENSATION_FAILED";
 
+/// The incident code for events that the broker has lost after they were backed up.
+pub const EVENTS_LOST: &str = "EVENTS_LOST";
+
 /// The incident code for the success of an attempt that an operator had resolved as not done.
 pub const OUTCOME_CONTRADICTED: &str = "OUTCOME_CONTRADICTED";
 
@@ -113,6 +116,11 @@ pub fn advice(code: &str) -> &'static str {
         INVARIANT_VIOLATED => {
             "A bug in the control plane stopped this work, and other work continues. Report the cause, upgrade, \
              and resolve the incident to resume an execution. Resend a failed request, or recreate a schedule."
+        }
+        EVENTS_LOST => {
+            "The broker lost power, or started from an older copy of its disk. Check the target systems for calls \
+             that ran in this period, because they can run again. Repeat any lost votes and changes to settings, \
+             and resolve the incident."
         }
         "LOG_FORKED" => {
             "Two events occupy the same position in the log. Check whether a broker was restored from an \

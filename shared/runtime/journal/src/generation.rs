@@ -7,11 +7,13 @@
 //! * `binding`: finds, fences and deletes generations
 //! * `segments`: reads and writes events and large payloads; `copy`: copies them to another generation
 //! * `erasures`: the tombstones that have yet to be written into the segments
+//! * `loss`: the events that only the backup still has
 
 mod binding;
 mod copy;
 mod erasures;
 mod error;
+mod loss;
 mod segments;
 
 use std::sync::Arc;
@@ -31,6 +33,7 @@ pub use self::{
     binding::{Binding, Fence},
     copy::StoredArchive,
     error::StorageError,
+    loss::{Loss, LostEvents},
 };
 use crate::archive::segment::{pack, unpack};
 

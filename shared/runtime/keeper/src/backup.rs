@@ -26,6 +26,8 @@ use tokio::{
     time::{Instant, sleep, sleep_until, timeout},
 };
 
+use crate::loss;
+
 /// The time between two shipments while events arrive. Each costs at least three requests to the storage.
 const INTERVAL: Duration = Duration::from_secs(2);
 
@@ -125,6 +127,7 @@ async fn follow(
             waiting.push(request);
         }
         let started = Instant::now();
+        let epoch = host.journal.epoch();
         positions.mark_unchanged();
         let mut lag = Lag {
             since: started,
@@ -132,7 +135,7 @@ async fn follow(
             is_printed: false,
         };
         let has_storage = tokio::select! {
-            has_storage = ship_with_retries(archiver, shipper) => has_storage,
+            has_storage = ship_with_retries(host, archiver, shipper) => has_storage,
             never = lag.report(host, reporter) => match never {},
         };
         lag.end(host);
@@ -160,6 +163,8 @@ async fn follow(
         };
         tokio::select! {
             () = until_watched(shipper, started), if is_announced => {}
+            // The broker may have lost events, or the whole log.
+            () = host.journal.reconnected(epoch) => {}
             request = next_request(&mut requests) => waiting.push(request),
             changed = changed => if let Ok(Err(_)) = changed {
                 // The projection has stopped, so the process is exiting.
@@ -189,7 +194,7 @@ async fn next_request(requests: &mut Option<Box<dyn Requests>>) -> Incoming {
 }
 
 /// Returns `false` if the log has no storage.
-async fn ship_with_retries(archiver: &Archiver, shipper: &mut Shipper<'_>) -> bool {
+async fn ship_with_retries(host: &Host, archiver: &Archiver, shipper: &mut Shipper<'_>) -> bool {
     let mut warned_at: Option<Instant> = None;
     loop {
         let attempt = async {
@@ -204,6 +209,13 @@ async fn ship_with_retries(archiver: &Archiver, shipper: &mut Shipper<'_>) -> bo
                 return true;
             }
             Err(StorageError::Unbound) => return false,
+            Err(StorageError::Lost(lost)) => match Box::pin(loss::report(host, &lost)).await {
+                Ok(()) => shipper.accept(lost),
+                Err(error) => {
+                    let reason = format_error_chain(&error);
+                    tracing::warn!(reason, "cannot report lost events, will retry");
+                }
+            },
             Err(error) if warned_at.is_none_or(|it| it.elapsed() >= UPKEEP_INTERVAL) => {
                 warned_at = Some(Instant::now());
                 let reason = format_error_chain(&error);

@@ -5,7 +5,7 @@
 //! It runs in each projector's process, whose read model is its [`Index`]. Any number of keepers can run at once.
 //!
 //! * `archiver`: seals and purges the events that have left the live window
-//! * `backup`: the continuous backup to the storage
+//! * `backup`: the continuous backup to the storage; `loss`: reports the events that only it still has
 //! * `eraser`: erases requested and expired data
 //! * `store`: the broker's storage usage
 //! * [`index`]: the lookups that the log itself cannot serve
@@ -14,6 +14,7 @@ mod archiver;
 mod backup;
 mod eraser;
 pub mod index;
+mod loss;
 mod store;
 
 use std::sync::Arc;

@@ -3,6 +3,7 @@
 use connection::{Unavailable, call_error::CallError};
 use storage::Location;
 
+use super::Loss;
 use crate::{archive::ArchiveError, format_error_chain, object::ObjectError};
 
 #[derive(Debug, thiserror::Error)]
@@ -39,6 +40,11 @@ pub enum StorageError {
          another location"
     )]
     Diverged(Box<Location>),
+    #[error(
+        "the broker has lost its newest events, which the backup has: restore them, or start the control plane to \
+         continue without them"
+    )]
+    Lost(Loss),
     #[error(transparent)]
     Storage(#[from] storage::Error),
     #[error(transparent)]

@@ -22,7 +22,7 @@ use crate::{
     Connection as _, Messaging as _,
     archive::LIVE_AGE_MIN,
     format_error_chain,
-    generation::{Generation, StorageError, window_file},
+    generation::{Generation, Loss, StorageError, window_file},
     read_cache::ReadCache,
     request::{BACKUP_SUBJECT, Requests},
     stored::StoredMessage,
@@ -48,6 +48,7 @@ pub struct Shipper<'a> {
     compared_in: Option<u64>,
     queues_checked_at: Option<Timestamp>,
     verified_at: Option<Instant>,
+    accepted_loss: Loss,
 }
 
 impl<'a> Shipper<'a> {
@@ -59,6 +60,7 @@ impl<'a> Shipper<'a> {
             compared_in: None,
             queues_checked_at: None,
             verified_at: None,
+            accepted_loss: Loss::default(),
         }
     }
 
@@ -96,8 +98,13 @@ impl<'a> Shipper<'a> {
         journal.announce_backed_up(&positions).await
     }
 
+    /// Lets the next shipment replace these events in the backup. Record the loss first, because no copy of them remains.
+    pub fn accept(&mut self, loss: Loss) {
+        self.accepted_loss = loss;
+    }
+
     /// Returns once the backup contains every event that was stored before the call. [`Archiver::migrate`] must have
-    /// finished.
+    /// finished. Fails with [`StorageError::Lost`] if that would replace events, unless their loss was accepted.
     pub async fn ship(&mut self) -> Result<(), StorageError> {
         let journal = self.journal;
         if !journal.has_moved_now().await? {
@@ -132,11 +139,9 @@ impl<'a> Shipper<'a> {
         let mut queues = previous.as_ref().map(|it| &it.queues);
         if previous.is_none() || previous != self.newest || self.compared_in != Some(epoch) {
             generation.require_current().await?;
-            for (stream, shipped) in &mut shipped {
-                if let Some(window) = self.first_lost_window(generation, *stream, shipped).await? {
-                    *shipped = self.through_windows(window);
-                    queues = None;
-                }
+            for (stream, window) in self.lost_windows(generation, &shipped).await? {
+                shipped.insert(stream, self.through_windows(window));
+                queues = None;
             }
         }
         // The order is that of a full backup: queues, executions, and then the catalog that they refer to.
@@ -200,10 +205,9 @@ impl<'a> Shipper<'a> {
                     return Ok((point.number + 1, Some(point)));
                 };
                 // An old copy of the broker must not replace even a damaged backup.
-                for stream in self.journal.count.streams() {
-                    self.first_lost_window(generation, stream, &point.shipped(stream))
-                        .await?;
-                }
+                let streams = self.journal.count.streams().into_iter();
+                let shipped = streams.map(|it| (it, point.shipped(it))).collect();
+                self.lost_windows(generation, &shipped).await?;
                 error
             }
             Err(error) => error,
@@ -339,7 +343,25 @@ impl<'a> Shipper<'a> {
         }
     }
 
-    /// Returns the first window in which the broker has lost shipped events, as it can in a power failure.
+    /// Returns the first window in which each stream has lost shipped events, if that loss was accepted.
+    async fn lost_windows(
+        &self,
+        generation: &Generation,
+        shipped: &BTreeMap<StreamId, Shipped>,
+    ) -> Result<BTreeMap<StreamId, u64>, StorageError> {
+        let mut loss = Loss::default();
+        let mut windows = BTreeMap::new();
+        for (stream, shipped) in shipped {
+            let window = self.first_lost_window(generation, *stream, shipped, &mut loss);
+            windows.extend(window.await?.map(|it| (*stream, it)));
+        }
+        if !loss.workspaces.is_empty() && loss != self.accepted_loss {
+            return Err(StorageError::Lost(loss));
+        }
+        Ok(windows)
+    }
+
+    /// Adds the shipped events that the broker has lost to `loss`, as it can in a power failure.
     ///
     /// A longer loss is an error. The broker's disk is then an old copy, and the backup may be the only newer one.
     async fn first_lost_window(
@@ -347,6 +369,7 @@ impl<'a> Shipper<'a> {
         generation: &Generation,
         stream: StreamId,
         shipped: &Shipped,
+        loss: &mut Loss,
     ) -> Result<Option<u64>, StorageError> {
         let journal = self.journal;
         let Some(hash) = shipped.last_hash else {
@@ -372,6 +395,7 @@ impl<'a> Shipper<'a> {
                     }
                 }
                 first_lost = message.sequence;
+                loss.add(stream, &message);
                 newest_at = newest_at.or(message.stored_at);
                 let lost_ms = newest_at
                     .zip(message.stored_at)
@@ -381,12 +405,6 @@ impl<'a> Shipper<'a> {
                 }
             }
         }
-        tracing::error!(
-            stream = stream.name(),
-            first = first_lost,
-            last = shipped.last,
-            "the broker has lost events that were backed up; the backup now follows the broker"
-        );
         Ok(Some(journal.window.window_of(first_lost).index))
     }
 }

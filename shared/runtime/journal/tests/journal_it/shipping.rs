@@ -249,16 +249,28 @@ async fn cached_events_that_the_broker_has_lost_are_not_shipped() {
 }
 
 #[tokio::test]
-async fn the_backup_follows_a_broker_that_has_lost_its_newest_events() {
+async fn the_backup_follows_a_broker_that_has_lost_its_newest_events_once_that_is_accepted() {
     let mut world = World::one_server(1).await;
     let place = Place::new();
     let generation = place.attach(&world).await;
     append_filler(&*world.journal().await, STREAM, 10).await;
-    for (change, events) in [(COPY_DISK, 10), (REVERT_DISK, 13)] {
-        restart_after(&mut world, change).await;
-        append_filler(&*world.journal().await, STREAM, events).await;
-        admin(&world).await.ship().await.unwrap();
-    }
+    restart_after(&mut world, COPY_DISK).await;
+    append_filler(&*world.journal().await, STREAM, 10).await;
+    admin(&world).await.ship().await.unwrap();
+    let backed_up = messages(&world).await;
+
+    restart_after(&mut world, REVERT_DISK).await;
+    append_filler(&*world.journal().await, STREAM, 13).await;
+    let archiver = archiver_of(&world).await;
+    let mut shipper = Shipper::new(&archiver);
+    let Err(StorageError::Lost(loss)) = shipper.ship().await else {
+        panic!("the loss was not reported");
+    };
+    assert_eq!(loss.workspaces.values().map(|it| it.count).sum::<u64>(), 10);
+    assert_eq!(messages(&restore(&generation).await.0).await, backed_up);
+
+    shipper.accept(loss);
+    shipper.ship().await.unwrap();
     let expected = messages(&world).await;
     assert_eq!(expected.len(), 23);
     assert_eq!(messages(&restore(&generation).await.0).await, expected);

@@ -25,8 +25,9 @@ const APPEND_SECONDS: [f64; 14] = [
 const GROUP_EVENTS: [f64; 7] = [8.0, 16.0, 32.0, 64.0, 128.0, 256.0, 512.0];
 
 /// The incident codes. Each series is initialized to zero, so that the first incident appears as an increase.
-const INCIDENTS: [&str; 5] = [
+const INCIDENTS: [&str; 6] = [
     "AGGREGATE_CORRUPT",
+    "EVENTS_LOST",
     "EVENT_NOT_STORABLE",
     "INVARIANT_VIOLATED",
     "LOG_FORKED",
