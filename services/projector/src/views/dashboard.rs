@@ -26,6 +26,9 @@ const APPROVALS_MAX: usize = 100;
 /// The number of changed executions that wait while queries fail. Beyond it, the oldest are omitted.
 const UNSENT_MAX: usize = 10_000;
 
+const OUTAGE_ADVICE: &str =
+    "the views resume automatically; if they do not, run `controlplane doctor`";
+
 pub struct Dashboard {
     api: Arc<Api>,
     routes: Router,
@@ -75,7 +78,11 @@ impl Dashboard {
         self.repeat_at = Instant::now() + REPEAT_INTERVAL;
         let published = Box::pin(self.try_publish()).await;
         self.is_failing = published.is_err();
-        if let Err(problem) = published {
+        if let Err(mut problem) = published {
+            if problem.code == Code::LogUnavailable {
+                // The usual advice is to repeat a request, but a subscriber has sent none.
+                OUTAGE_ADVICE.clone_into(&mut problem.detail);
+            }
             self.invalidate();
             self.report(&problem).await;
         }

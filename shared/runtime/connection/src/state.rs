@@ -1,13 +1,6 @@
 //! Opens a connection, and tracks whether it is established.
 
-use std::{
-    future::pending,
-    sync::{
-        Arc,
-        atomic::{AtomicBool, Ordering},
-    },
-    time::Duration,
-};
+use std::{future::pending, sync::Arc, time::Duration};
 
 use async_nats::{Client, Event, ServerError};
 use tokio::{sync::watch, time::timeout};
@@ -39,7 +32,7 @@ pub struct Connection {
     pub client: Client,
     epoch: watch::Receiver<u64>,
     rejection: watch::Receiver<String>,
-    connected: Arc<AtomicBool>,
+    connected: watch::Receiver<bool>,
 }
 
 impl Connection {
@@ -47,8 +40,8 @@ impl Connection {
     pub async fn open(options: &Options) -> Result<Self, async_nats::ConnectError> {
         let (epoch, epoch_receiver) = watch::channel(0);
         let (refusal, rejection_receiver) = watch::channel(String::new());
-        let connected = Arc::new(AtomicBool::new(false));
-        let state = Arc::new((epoch, refusal, Arc::clone(&connected)));
+        let (connected, connected_receiver) = watch::channel(false);
+        let state = Arc::new((epoch, refusal, connected));
         let login = options.user.as_deref().zip(options.password.as_deref());
         let (user, password) = login.unwrap_or_default();
         let mut broker = crate::authenticated(&options.url, user, password)?
@@ -89,7 +82,7 @@ impl Connection {
             client,
             epoch: epoch_receiver,
             rejection: rejection_receiver,
-            connected,
+            connected: connected_receiver,
         })
     }
 
@@ -126,7 +119,16 @@ impl Connection {
     }
 
     pub fn is_connected(&self) -> bool {
-        self.connected.load(Ordering::Relaxed)
+        *self.connected.borrow()
+    }
+
+    /// Waits until the connection of `epoch` is lost.
+    pub async fn lost(&self, epoch: u64) {
+        let mut connected = self.connected.clone();
+        tokio::select! {
+            _ = connected.wait_for(|it| !it) => {}
+            () = self.reconnected(epoch) => {}
+        }
     }
 
     /// Waits for a lost connection to be restored, up to the given time limit. Returns `true` if connected.
@@ -171,19 +173,21 @@ fn observe(
     event: Event,
     epoch: &watch::Sender<u64>,
     rejection: &watch::Sender<String>,
-    connected: &AtomicBool,
+    connected: &watch::Sender<bool>,
 ) {
     match event {
         Event::Connected => {
-            connected.store(true, Ordering::Relaxed);
+            connected.send_replace(true);
             epoch.send_modify(|epoch| *epoch += 1);
             tracing::info!("connected to the broker");
         }
         Event::Disconnected => {
-            connected.store(false, Ordering::Relaxed);
+            connected.send_replace(false);
             tracing::warn!("lost the connection to the broker; reconnecting");
         }
-        Event::Closed => connected.store(false, Ordering::Relaxed),
+        Event::Closed => {
+            connected.send_replace(false);
+        }
         Event::ServerError(ServerError::Other(text)) => {
             tracing::warn!(error = text, "the broker reported an error");
             rejection.send_replace(text);

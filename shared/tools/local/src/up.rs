@@ -130,7 +130,7 @@ pub async fn start(
     let broker = match (&args.nats_url, &args.nats_include) {
         (Some(url), Some(include)) => {
             let joined = Joined::new(url, include, setup.nats_tls.clone());
-            Box::pin(joined.join(&mut setup)).await?
+            Box::pin(joined.join(&mut setup, children)).await?
         }
         (Some(url), None) => Broker {
             // Every process receives this URL, so it must not contain credentials that they do not need.

@@ -6,12 +6,15 @@ use client::{
     context::{BrokerUrl, Context, NatsTls},
     failure::Failure,
 };
-use journal::{jetstream::ConnectOptions, layout::StreamCount};
+use journal::{
+    jetstream::{BrokerInspector, ConnectOptions},
+    layout::StreamCount,
+};
 
-use crate::users::Passwords;
+use crate::{log::connection_error, users::Passwords};
 
 /// The command-line options that specify a broker.
-#[derive(Debug, Clone, clap::Args)]
+#[derive(Debug, Clone, Default, clap::Args)]
 pub struct BrokerArgs {
     /// Broker URL [default: from the context]
     #[arg(long = "nats-url", value_name = "URL")]
@@ -84,6 +87,18 @@ impl BrokerSettings {
         // Read the file directly, because `Passwords::read_or_generate` would create a missing password.
         let password = fs::read_to_string(passwords.file(user)).ok();
         Ok(password.map(|password| options.credentials(user, password.trim_end())))
+    }
+
+    /// Returns whether the broker accepts this user's password.
+    pub async fn accepts(&self, user: &str) -> Result<bool, Failure> {
+        match BrokerInspector::open(&self.required_options(user)?).await {
+            Ok(inspector) => {
+                inspector.close().await;
+                Ok(true)
+            }
+            Err(error) if error.is_rejected() => Ok(false),
+            Err(error) => Err(connection_error(error)),
+        }
     }
 
     /// Like [`Self::options`], but fails if the broker URL or the user's password is missing.

@@ -8,7 +8,7 @@
 //! * [`certificates`]: trust and expiry
 //! * [`broker`]: versions, streams, durability; [`disk`]: free space
 //! * [`backup`]: the storage and its lag; [`checkpoints`]: the key that signs evidence
-//! * [`permissions`]: the permissions of broker users
+//! * [`permissions`]: the permissions of broker users; [`callers`]: whether the broker has loaded new principals
 //! * [`clocks`]: clock skew
 //! * [`access`]: tokens, and the approvers that policies require
 //! * [`agents`]: agents that can reach the work of others
@@ -23,6 +23,7 @@ pub mod agents;
 pub mod backup;
 pub mod backup_wait;
 pub mod broker;
+pub mod callers;
 pub mod certificates;
 pub mod channels;
 pub mod checkpoints;

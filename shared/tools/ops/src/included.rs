@@ -23,6 +23,26 @@ pub struct IncludeDirectory(pub PathBuf);
 impl IncludeDirectory {
     /// Writes the accounts, and the imports of each caller. Returns whether any file has changed.
     pub fn write(&self, users: &[User], callers: &[Caller]) -> anyhow::Result<bool> {
+        self.write_files(users, callers, |_| false)
+    }
+
+    /// Like [`Self::write`], for when an unread log may have further callers. Their imports remain.
+    pub fn write_known(&self, users: &[User], callers: &[Caller]) -> anyhow::Result<bool> {
+        self.write_files(users, callers, |file| {
+            // Nothing is exported for other workspaces, so the server would reject their imports.
+            let workspace = file.split_once('.').map(|it| it.0);
+            callers
+                .iter()
+                .any(|it| Some(it.workspace.as_str()) == workspace)
+        })
+    }
+
+    fn write_files(
+        &self,
+        users: &[User],
+        callers: &[Caller],
+        is_kept: impl Fn(&str) -> bool,
+    ) -> anyhow::Result<bool> {
         let mut users = users.to_vec();
         let mut callers = callers.to_vec();
         hash_passwords(&mut users, &mut callers)?;
@@ -31,9 +51,11 @@ impl IncludeDirectory {
             .with_context(|| format!("cannot create `{}`", directory.display()))?;
         let earlier = self.generated_files()?;
         let names: Vec<_> = callers.iter().map(|it| caller_file(&it.name())).collect();
-        let keys = included::assign_keys(names.iter().map(|it| earlier.get(it)));
-        let removed = |name| (name, included::REMOVED_CALLER.to_owned());
-        let mut files: BTreeMap<_, _> = earlier.into_keys().map(removed).collect();
+        let others = earlier.keys().filter(|it| !names.contains(it));
+        let (kept, removed): (Vec<_>, Vec<_>) = others.partition(|it| is_kept(it));
+        let keys = included::assign_keys(names.iter().chain(kept).map(|it| earlier.get(it)));
+        let emptied = |name: &String| (name.clone(), included::REMOVED_CALLER.to_owned());
+        let mut files: BTreeMap<_, _> = removed.into_iter().map(emptied).collect();
         for ((name, caller), key) in names.into_iter().zip(&callers).zip(keys) {
             files.insert(name, included::imports(caller, &key));
         }

@@ -109,6 +109,14 @@ impl BrokerInspector {
         query_servers(&self.link).await
     }
 
+    /// Waits until the connection is lost and established again. Calls `on_loss` in between.
+    pub async fn next_outage(&self, on_loss: impl FnOnce()) {
+        let epoch = self.link.epoch();
+        self.link.lost(epoch).await;
+        on_loss();
+        self.link.reconnected(epoch).await;
+    }
+
     pub async fn close(&self) {
         self.link.disconnect().await;
     }

@@ -15,11 +15,18 @@ use contracts::{
     },
     registry::OperationName,
 };
-use local::up::project::status::{Saved, State, Status};
-use ops::doctor::{
-    backup, channels,
-    finding::{self, Finding},
-    notices, runners, services,
+use local::up::{
+    joined,
+    project::status::{Saved, State, Status},
+};
+use ops::{
+    broker::BrokerArgs,
+    doctor::{
+        backup, callers, channels,
+        finding::{self, Finding},
+        notices, runners, services,
+        setup::Setup,
+    },
 };
 use project::{record::Record, restrictions::IN_EFFECT};
 use serde::{Serialize, de::DeserializeOwned};
@@ -54,6 +61,9 @@ struct Report {
     services: Vec<Finding>,
     channels: Vec<Finding>,
     notifications: Vec<Finding>,
+    /// Present if a joined server has not loaded a new principal.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    broker: Option<Finding>,
     /// Absent if the caller can reach neither the log nor the projectors' reports.
     backup: Option<Finding>,
     /// Present if calls wait for the backup, or an operator has accepted the risk of not waiting.
@@ -152,6 +162,7 @@ pub async fn run(global: &GlobalArgs) -> Result<(), Failure> {
         tools,
         runners: runners::list(api).await,
         services: services::findings(api).await.unwrap_or_else(|it| vec![it]),
+        broker: Box::pin(pending_reload(global)).await,
         channels: channels::findings(api, &global.context()?).await,
         notifications,
         backup: match backup::summary(&global.context()?).await {
@@ -179,6 +190,16 @@ pub async fn run(global: &GlobalArgs) -> Result<(), Failure> {
         .screen
         .print_result(&report, || report.render(session.screen));
     Ok(())
+}
+
+/// `up` reloads its own broker, but not one that it has joined.
+async fn pending_reload(global: &GlobalArgs) -> Option<Finding> {
+    let file = global.context_file();
+    if global.is_logged_in() || !joined::is_joined(file.parent()?) {
+        return None;
+    }
+    let setup = Setup::resolve(BrokerArgs::default().into(), global.context(), Some(&file));
+    callers::check(&setup.ok()?).await
 }
 
 async fn stopped(api: &Api, record: &Record) -> Result<Vec<Finding>, Failure> {
@@ -255,6 +276,7 @@ impl Report {
             ("rules", self.rules.as_slice()),
             ("stopped", self.stopped.as_slice()),
             ("service", self.services.as_slice()),
+            ("nats", self.broker.as_slice()),
             ("channel", channels.as_slice()),
             ("notices", self.notifications.as_slice()),
             ("backup", self.backup.as_slice()),

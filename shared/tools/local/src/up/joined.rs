@@ -12,7 +12,7 @@ use client::{
 };
 use contracts::caller::caller_name;
 use journal::{
-    jetstream::{InstallOptions, SnapshotClient},
+    jetstream::{BrokerInspector, InstallOptions, SnapshotClient},
     permissions::OPERATOR,
 };
 use ops::{
@@ -29,6 +29,7 @@ use super::{
     Args,
     broker::{Broker, ConfigLocation, LiveConfig},
     broker_launch,
+    child::Children,
     directory::{Directory, STORE, Settings},
     identities,
     project::absolute,
@@ -65,6 +66,10 @@ pub(super) fn recall(args: &Args, directory: &Directory) -> Args {
     args
 }
 
+pub fn is_joined(data: &Path) -> bool {
+    Settings::read(data).is_ok_and(|it| it.joined.is_some())
+}
+
 impl Joined {
     pub fn new(url: &BrokerUrl, include: &Path, tls: NatsTls) -> Self {
         Self {
@@ -75,22 +80,31 @@ impl Joined {
     }
 
     /// Writes the files to include, and waits until the broker accepts our users.
-    pub(super) async fn join(&self, setup: &mut LocalSetup<'_>) -> Result<Broker, Failure> {
+    pub(super) async fn join(
+        &self,
+        setup: &mut LocalSetup<'_>,
+        children: &mut Children,
+    ) -> Result<Broker, Failure> {
         let is_first = setup.settings.joined.is_none();
         let broker = self.broker(setup)?;
         let live = self.live_config(setup)?;
-        if is_first {
+        let has_changed = if is_first {
             self.require_unclaimed(setup, &live)?;
-        }
-        let has_changed = live.write()?;
-        if !is_accepted(&broker).await? {
+            self.write_known(&live)?
+        } else {
+            live.write()?
+        };
+        if !broker.accepts(INSTALLER).await? {
             self.wait_for_accounts(setup, &broker).await;
         } else if has_changed {
             live.reload().await?;
         }
-        let (has_log, is_clustered) = inspect(&broker).await?;
+        let Contents {
+            has_log,
+            is_clustered,
+        } = Contents::of(&broker).await?;
         if !has_log && setup.directory.read_model().exists() {
-            return Err(self.lost_log(setup));
+            return Err(Failure::Unsuccessful(self.lost_log(setup)));
         }
         if !has_log && is_clustered {
             Box::pin(install_replicated(setup, &broker)).await?;
@@ -103,6 +117,7 @@ impl Joined {
             live.reload().await?;
         }
         self.remember(setup)?;
+        self.report_outages(setup, &broker, children).await?;
         Ok(Broker {
             url: broker.url,
             passwords: broker.passwords,
@@ -116,8 +131,17 @@ impl Joined {
     /// Connects a data directory that is being restored. If the broker accepts its passwords, nothing needs a reload.
     pub async fn rejoin(&self, setup: &LocalSetup<'_>) -> Result<BrokerSettings, Failure> {
         let broker = self.broker(setup)?;
-        if !is_accepted(&broker).await? {
-            self.live_config(setup)?.write()?;
+        let live = self.live_config(setup)?;
+        if !broker.accepts(INSTALLER).await? {
+            if let Some(file) = self.directory().foreign_accounts(&live.config.users)? {
+                return Err(Failure::Unsuccessful(format!(
+                    "`{}` has other passwords, so this restore would lock out a control plane that is still running\n\
+                     to keep those passwords, pass `--checkpoint-key`; otherwise stop that control plane, delete this file, and \
+                     repeat the restore",
+                    file.display()
+                )));
+            }
+            self.write_known(&live)?;
             self.wait_for_accounts(setup, &broker).await;
         }
         self.remember(setup)?;
@@ -135,6 +159,11 @@ impl Joined {
 
     fn directory(&self) -> IncludeDirectory {
         IncludeDirectory(self.include.clone())
+    }
+
+    fn write_known(&self, live: &LiveConfig) -> anyhow::Result<bool> {
+        let config = &live.config;
+        self.directory().write_known(&config.users, &config.callers)
     }
 
     fn live_config(&self, setup: &LocalSetup<'_>) -> Result<LiveConfig, Failure> {
@@ -167,13 +196,13 @@ impl Joined {
         Ok(())
     }
 
-    fn lost_log(&self, setup: &LocalSetup<'_>) -> Failure {
+    fn lost_log(&self, setup: &LocalSetup<'_>) -> String {
         let url = &self.url;
         let data = shell_quote(&setup.directory.root().to_string_lossy());
-        Failure::Unsuccessful(format!(
-            "{url} does not have this control plane's log: check the server's `store_dir`\n\
-             if the log is lost, run `controlplane restore {data} --data NEW_DIRECTORY`"
-        ))
+        format!(
+            "{url} does not have this control plane's log: check the server's `store_dir`; \
+             if the log is lost, stop `up`, and run `controlplane restore {data} --data NEW_DIRECTORY`"
+        )
     }
 
     async fn wait_for_accounts(&self, setup: &LocalSetup<'_>, broker: &BrokerSettings) {
@@ -192,10 +221,39 @@ impl Joined {
         // The operator may restart the broker instead of reloading it.
         loop {
             sleep(RETRY_AFTER).await;
-            if is_accepted(broker).await.is_ok_and(|it| it) {
+            if broker.accepts(INSTALLER).await.is_ok_and(|it| it) {
                 return;
             }
         }
+    }
+
+    /// Nothing here restarts this broker, so its operator must learn that it is down.
+    async fn report_outages(
+        &self,
+        setup: &LocalSetup<'_>,
+        broker: &BrokerSettings,
+        children: &mut Children,
+    ) -> Result<(), Failure> {
+        let inspector = BrokerInspector::open(&broker.required_options(INSTALLER)?).await;
+        let inspector = inspector.map_err(connection_error)?;
+        let (url, broker, screen) = (self.url.clone(), broker.clone(), setup.screen);
+        let lost_log = self.lost_log(setup);
+        let reporting = async move {
+            let disconnected = format!("lost the connection to {url}, reconnecting");
+            loop {
+                let report = || screen.note("nats-server", &disconnected);
+                inspector.next_outage(report).await;
+                match Contents::of(&broker).await {
+                    // A server of a cluster lists no streams until it has caught up.
+                    Ok(it) if !it.has_log && !it.is_clustered => screen.note("warning", &lost_log),
+                    Ok(_) | Err(_) => screen.note("nats-server", "reconnected"),
+                }
+            }
+        };
+        children.start_task(|stop| async move {
+            let _: Option<()> = Box::pin(stop.run_until_cancelled(reporting)).await;
+        });
+        Ok(())
     }
 
     fn remember(&self, setup: &LocalSetup<'_>) -> Result<(), Failure> {
@@ -250,26 +308,22 @@ async fn install_replicated(
     Ok(())
 }
 
-/// Returns whether the broker has a log, and whether it is a cluster.
-async fn inspect(broker: &BrokerSettings) -> Result<(bool, bool), Failure> {
-    let client = SnapshotClient::open(&broker.required_options(INSTALLER)?).await;
-    let client = client.map_err(connection_error)?;
-    let streams = client.streams().await;
-    let is_clustered = client.is_clustered();
-    client.close().await;
-    let has_log = !streams.map_err(anyhow::Error::new)?.is_empty();
-    Ok((has_log, is_clustered))
+/// What a broker has in our account.
+pub struct Contents {
+    pub has_log: bool,
+    is_clustered: bool,
 }
 
-async fn is_accepted(broker: &BrokerSettings) -> Result<bool, Failure> {
-    let streams = broker.streams;
-    let options = super::options(&broker.url, INSTALLER, streams, broker.passwords.as_ref())?;
-    match SnapshotClient::open(&options.tls(broker.tls.options()?)).await {
-        Ok(client) => {
-            client.close().await;
-            Ok(true)
-        }
-        Err(error) if error.is_rejected() => Ok(false),
-        Err(error) => Err(connection_error(error)),
+impl Contents {
+    pub async fn of(broker: &BrokerSettings) -> Result<Self, Failure> {
+        let client = SnapshotClient::open(&broker.required_options(INSTALLER)?).await;
+        let client = client.map_err(connection_error)?;
+        let streams = client.streams().await;
+        let is_clustered = client.is_clustered();
+        client.close().await;
+        Ok(Self {
+            has_log: !streams.map_err(anyhow::Error::new)?.is_empty(),
+            is_clustered,
+        })
     }
 }

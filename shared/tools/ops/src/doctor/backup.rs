@@ -51,6 +51,14 @@ pub enum Backup {
 }
 
 pub async fn check(setup: &Setup, broker: &Broker) -> Result<Vec<Finding>, Failure> {
+    if let Broker::Unusable { cause, .. } = broker
+        && setup.broker.options(OPERATOR)?.is_some()
+    {
+        // A projector may not have noticed this yet.
+        return Ok(vec![Finding::unknown(format!(
+            "the backup was not checked, because the log is unusable: {cause}"
+        ))]);
+    }
     let Some(info) = broker.info() else {
         let mut reported = Vec::new();
         if let Some(api) = setup.api("admin") {

@@ -102,6 +102,7 @@ pub async fn check(setup: &Setup, broker: &Broker) -> Result<Vec<Finding>, Failu
         findings.retain(|it| it.state != State::Well);
         findings.push(problem);
     }
+    findings.extend(super::callers::check(setup).await);
     Ok(findings)
 }
 

@@ -3,7 +3,10 @@
 use client::failure::Failure;
 use edge::config::archive;
 use journal::{broker::ACCOUNT, jetstream::SnapshotClient, permissions::OPERATOR};
-use local::up::{joined::Joined, storage::binding};
+use local::up::{
+    joined::{Contents, Joined},
+    storage::binding,
+};
 use ops::{
     backup::restore::UnfinishedAction, broker::BrokerSettings, install::is_in_use,
     log::connection_error, users::INSTALLER,
@@ -37,7 +40,8 @@ impl Run {
 
     /// Returns whether the broker has kept the original's log, so that only the data directory needs a restore.
     pub(super) async fn keeps_log(&self, broker: &BrokerSettings) -> Result<bool, Failure> {
-        if !has_log(broker).await? {
+        discard_unfinished_restore(broker).await?;
+        if !Contents::of(broker).await?.has_log {
             return Ok(false);
         }
         if is_in_use(&broker.required_options(archive::USER)?).await? {
@@ -76,12 +80,10 @@ impl Run {
     }
 }
 
-/// Removes what an interrupted restore has left.
-async fn has_log(broker: &BrokerSettings) -> Result<bool, Failure> {
+async fn discard_unfinished_restore(broker: &BrokerSettings) -> Result<(), Failure> {
     let client = SnapshotClient::open(&broker.required_options(INSTALLER)?).await;
     let client = client.map_err(connection_error)?;
     let discarded = client.discard_unfinished_restore().await;
-    let streams = discarded.and(client.streams().await);
     client.close().await;
-    Ok(!streams.map_err(anyhow::Error::new)?.is_empty())
+    Ok(discarded.map_err(anyhow::Error::new)?)
 }
