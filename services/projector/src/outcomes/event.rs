@@ -6,7 +6,7 @@ use auth::principals::Principal;
 use contracts::{
     event::Event,
     operations::{
-        execution::{ExecutionRecord, StepStatus, StepSummary},
+        execution::{ExecutionRecord, StepSummary},
         outcome::{OutcomeData, OutcomeEvent, OutcomeKind},
         summary::{Action, CallSummary, Outcome, PartKind, Sentence},
     },
@@ -133,13 +133,10 @@ fn kind(record: &ExecutionRecord, outcome: Outcome) -> OutcomeKind {
     if record.may_have_been_done.is_some() || record.unchecked.is_some() {
         return OutcomeKind::Unknown;
     }
-    let mut steps = record.steps.iter().flatten();
-    let has_completed_all = steps.all(|it| it.status == StepStatus::Completed);
     match (record.status, outcome) {
         (_, Outcome::Unknown) => OutcomeKind::Unknown,
-        (Status::Completed, _) => OutcomeKind::Done,
-        // An operator has resolved the last call without resuming the execution.
-        (Status::Failed, Outcome::Done) if has_completed_all => OutcomeKind::Done,
+        // The last call can complete despite a cancellation, or be resolved without a resumption.
+        (Status::Completed, _) | (Status::Failed, Outcome::Done) => OutcomeKind::Done,
         (_, Outcome::Denied | Outcome::Rejected | Outcome::Expired) => OutcomeKind::Denied,
         (Status::Rejected, Outcome::NotRun) => OutcomeKind::Refused,
         (_, _) => OutcomeKind::Failed,

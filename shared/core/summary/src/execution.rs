@@ -46,6 +46,7 @@ pub fn summarize(
         call.outcome,
         Outcome::Done | Outcome::Undone | Outcome::NotRun
     );
+    let unreached = count_unreached(sources, calls);
     let has_started = record.status == Status::Running;
     if let Some(start) = explanations.iter().find(|it| it.kind == Standing::Start) {
         "Waiting to be started".clone_into(&mut summary.outcome_text);
@@ -57,6 +58,9 @@ pub fn summarize(
         && let Some(cancelled) = outcome::cancelled(sources)
     {
         replace_outcome(&mut summary, cancelled);
+    } else if call.outcome == Outcome::Done && unreached > 0 {
+        summary.outcome = Outcome::Failed;
+        summary.outcome_text = format!("Stopped, {} not run", count(unreached, "call"));
     }
     let failed = calls
         .iter()
@@ -77,6 +81,20 @@ pub fn summarize(
         summary.next = failed.and_then(|it| next::of_explanation(sources, it));
     }
     summary
+}
+
+/// Counts the calls that a failed execution still had to make.
+fn count_unreached(sources: Sources<'_>, calls: &[CallSummary]) -> u64 {
+    let is_unreached = |step: &&StepSummary| {
+        let is_not_run = |it: &CallSummary| {
+            it.step_id.as_ref() == Some(&step.id) && it.outcome == Outcome::NotRun
+        };
+        step.item_of.is_none() && step.skipped_because.is_none() && calls.iter().any(is_not_run)
+    };
+    if sources.record.status != Status::Failed {
+        return 0;
+    }
+    sources.steps().filter(is_unreached).count() as u64
 }
 
 /// Orders calls by how well they represent their execution: by outcome, then by the size of their effect.

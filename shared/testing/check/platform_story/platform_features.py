@@ -16,6 +16,7 @@ class Features(Joined):
             ("a corrected call waits again, and then completes", self.correction),
             ("a retry gives a further outcome", self.retry),
             ("a failed plan reports whether its effects remain", self.compensation),
+            ("a plan is not done while it has calls that did not run", self.unfinished),
             ("a budget's limit reaches the publisher", self.budget),
             ("a held call waits, and then completes or is cancelled", self.hold),
         ]
@@ -57,6 +58,14 @@ class Features(Joined):
         self.outcome("kept", "failed", hasEffects=True)
         self.shop.publish("undone", ECHO, {}, draft={"steps": [book | undo, bounce]})
         self.outcome("undone", "failed", hasEffects=None)
+
+    def unfinished(self) -> None:
+        mail = {"id": "mail", "uses": "bank/mail", "with": {}}
+        book = {"id": "book", "uses": "bank/book", "with": {"account": "savings"}, "needs": ["mail"]}
+        self.shop.publish("half", ECHO, {}, draft={"steps": [mail, book]})
+        execution = self.outcome("half", "unknown")["executionId"]
+        self.run("controlplane", "execution", "resolve", execution, "mail", "--done", "--no-resume", "--reason", "seen")
+        self.outcome("half", "failed", outcome="failed", text="Stopped, 1 call not run", hasEffects=True)
 
     def budget(self) -> None:
         for name, kind in (("second", "done"), ("third", "done"), ("fourth", "denied")):
