@@ -63,8 +63,8 @@ const CATCHING_UP: &str = "catching up";
 #[derive(Debug, thiserror::Error)]
 pub enum StartError {
     #[error(
-        "the read model is ahead of the log: if the broker has lost events or its disk is an older copy, run \
-         `controlplane restore`; if you restored or replaced the log, delete the database to rebuild it"
+        "the read model is ahead of the log, so the broker has lost events or its disk is an older copy: run \
+         `controlplane restore`; deleting the database continues without those events, so their calls can run again"
     )]
     Ahead(#[source] TailError),
     #[error(

@@ -209,8 +209,8 @@ async fn ship_with_retries(host: &Host, archiver: &Archiver, shipper: &mut Shipp
                 return true;
             }
             Err(StorageError::Unbound) => return false,
-            Err(StorageError::Lost(lost)) => match Box::pin(loss::report(host, &lost)).await {
-                Ok(()) => shipper.accept(lost),
+            Err(StorageError::Lost(events)) => match Box::pin(loss::report(host, &events)).await {
+                Ok(()) => shipper.accept(events),
                 Err(error) => {
                     let reason = format_error_chain(&error);
                     tracing::warn!(reason, "cannot report lost events, will retry");

@@ -10,7 +10,7 @@ use journal::generation::{Loss, LostEvents};
 
 pub async fn report(host: &Host, loss: &Loss) -> Result<(), RaiseError> {
     let catalogue = host.catalogue.unconfirmed();
-    for (workspace, lost) in &loss.workspaces {
+    for (workspace, events) in &loss.workspaces {
         // Nobody can list the incidents of the global scope, or of a workspace whose creation was lost.
         let is_listed = catalogue.workspaces().contains_key(workspace);
         let mut audiences: Vec<_> = catalogue.workspaces().keys().collect();
@@ -18,7 +18,7 @@ pub async fn report(host: &Host, loss: &Loss) -> Result<(), RaiseError> {
             audiences = vec![workspace];
         }
         for audience in audiences {
-            let incident = incident(audience, lost, audience == workspace);
+            let incident = incident(audience, events, audience == workspace);
             // Every keeper finds the same loss, which must not reopen a resolved incident.
             raise_unless(host, &incident, |it| !it.raised.is_empty()).await?;
         }
@@ -33,7 +33,7 @@ fn incident(workspace: &WorkspaceId, lost: &LostEvents, is_own: bool) -> Inciden
     )];
     parts.extend(
         lost.period
-            .map(|(first, last)| format!("stored from {first} to {last}")),
+            .map(|(start, end)| format!("stored from {start} to {end}")),
     );
     if !is_own {
         parts.push("outside this workspace".to_owned());

@@ -25,7 +25,7 @@ class Failures(Joined):
             ("no outcome is lost when the publisher or the projector is killed", self.crashes),
             ("views follow permissions, and mask secrets", self.permissions),
             ("a restart of the server and of `up` loses nothing", self.restarts),
-            ("a new principal is reported until the server has loaded it", self.reloads),
+            ("a new principal and a storage limit apply after a reload", self.reloads),
             ("refusals beyond the broker's limit wait in the inbox", self.backlog),
             ("an erasure removes an execution from the views, and its unread outcome", self.erasure),
             ("a revoked principal receives nothing more", self.revocation),
@@ -150,15 +150,20 @@ class Failures(Joined):
         self.expect_outcomes(("after-outage", "done"))
         until(lambda: "after-outage" in json.dumps(self.view("executions")), "the views to resume")
 
-    def reloads(self) -> None:
-        def reports() -> list[bool]:
-            return ["has not loaded `demo.stock`" in self.run("controlplane", it) for it in ("status", "doctor")]
+    def reports(self, text: str) -> list[bool]:
+        return [text in " ".join(self.run("controlplane", it).split()) for it in ("status", "doctor")]
 
+    def reloads(self) -> None:
+        expect("without a limit" in self.run("controlplane", "doctor"), "the missing limit is not reported")
+        (self.root / "control-plane/limits.conf").write_text("max_file: 512MB\n")
         self.run("controlplane", "user", "add", "stock", "--type", "service", "--role", "agent")
         self.processes.until(self.up, self.root / "up.log", "have changed")
-        expect(all(reports()), "a pending reload is not reported")
+        expect(all(self.reports("has not loaded `demo.stock`")), "a pending reload is not reported")
         self.server.send_signal(signal.SIGHUP)
-        until(lambda: not any(reports()), "the reload")
+        until(lambda: all(self.reports("`demo.stock` gets no responses")), "the request for a second reload")
+        self.server.send_signal(signal.SIGHUP)
+        until(lambda: not any(self.reports("demo.stock")), "the second reload")
+        expect("limit of 512 MiB" in self.run("controlplane", "doctor"), "the limit is not in effect")
 
     def backlog(self) -> None:
         import nats
@@ -223,6 +228,12 @@ class Failures(Joined):
         until(lambda: "intake" not in json.dumps(self.command("status")["services"]), "intake to restart")
         self.run("controlplane", "user", "revoke", "shipping")
         self.run("controlplane", "user", "add", "shipping", "--type", "service", "--role", "agent")
+
+        def is_reported() -> bool:
+            self.server.send_signal(signal.SIGHUP)
+            return "`demo.shipping` has no access" in self.run("controlplane", "status")
+
+        until(is_reported, "the report of the reused name")
         self.kill("intake")
         pause.unlink()
         refusals = ("controlplane", "--json", "inbox", "refused", "--after", str(BACKLOG))

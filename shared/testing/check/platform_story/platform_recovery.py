@@ -22,11 +22,12 @@ class Recovery(Joined):
         return [
             ("the control plane joins the server", partial(self.join, "--storage", "storage")),
             ("it recovers its data directory, its log, or both", self.recovery),
-            ("continuing with an older copy of the store raises an incident", self.older_store),
+            ("`up` does not continue an older copy of the store", self.older_store),
             ("a store that is lost while `up` runs is reported", self.lost_store),
             ("a restore moves the log out of the server, and back", self.move),
             ("without a backup, the log's users remain", self.take_over),
             ("a restore keeps passwords and unread outcomes", self.restore),
+            ("continuing after a loss of backed-up events raises an incident", self.lost_events),
             ("on a cluster, every stream has three replicas", self.cluster),
         ]
 
@@ -53,6 +54,8 @@ class Recovery(Joined):
         accounts = (self.root / "control-plane/accounts.conf").read_text()
         said = self.refusal(*restore, "--data", "beside")
         expect((self.root / "control-plane/accounts.conf").read_text() == accounts, "a refused restore wrote files")
+        replace = ("controlplane", "broker-config", "--include", "control-plane", "--passwords", "other")
+        expect("other passwords" in self.refusal(*replace), "`broker-config` replaces another's accounts")
         expect("running" in said, "a restore joins a running control plane", said)
         self.stop_up()
         said = self.refusal(*UP, *server, "--data", "second")
@@ -87,14 +90,14 @@ class Recovery(Joined):
         self.stop_up()
         self.change_store(shutil.rmtree)
         self.change_store((self.root / "older").rename)
-        expect("controlplane restore" in self.refusal(*UP), "`up` continues an older log")
         for file in self.root.glob(".control-plane/read-model.*"):
             file.unlink()
+        expect("events that the server has lost" in self.refusal(*UP), "`up` continues an older log")
+        self.change_store(shutil.rmtree)
+        shutil.rmtree(self.root / ".control-plane")
+        self.run("controlplane", "restore", "storage", "--checkpoint-key", "checkpoints.pem")
         self.start_up()
-        [incident] = until(lambda: self.command("incident", "list")["items"], "the incident")
-        is_named = incident["code"] == "EVENTS_LOST" and found["executionId"] in incident["cause"]
-        expect(is_named, "the incident does not name the lost execution", json.dumps(incident))
-        self.run("controlplane", "backup", "--status")
+        self.run("controlplane", "execution", "get", found["executionId"])
 
     def lost_store(self) -> None:
         self.change_store(lambda it: it.rename(self.root / "moved"))
@@ -107,7 +110,8 @@ class Recovery(Joined):
 
     def move(self) -> None:
         restore = ("controlplane", "restore", "storage", "--checkpoint-key", "checkpoints.pem")
-        self.run(*restore, "--data", "left", "--nats-include", "off")
+        said = self.run(*restore, "--data", "left", "--nats-include", "off")
+        expect("remain in the server's inbox" in said, "the restore does not mention queued intents", said)
         self.start_up("--data", "left")
         url = json.loads((self.root / "left/context.json").read_text())["natsUrl"]
         expect(url != self.env["NATS_URL"], "the restored control plane still uses the server")
@@ -162,6 +166,25 @@ class Recovery(Joined):
             until(partial(receives, billing, ("unread", "done")), "the unread outcome")
             billing.close()
             self.stop_up()
+
+    def lost_events(self) -> None:
+        data = self.root / "from-backups"
+        command = ("--context", str(data / "context.json"))
+        shutil.copytree(data / "broker/data", self.root / "before")
+        self.start_up("--data", data.name)
+        draft = ("--draft", str(data / "examples/hello.json"))
+        lost = self.command(*command, "intent", "submit", "Say hello", *draft)["executionId"]
+        self.stop_up()
+        shutil.rmtree(data / "broker/data")
+        (self.root / "before").rename(data / "broker/data")
+        for file in data.glob("read-model.*"):
+            file.unlink()
+        self.start_up("--data", data.name)
+        [incident] = until(lambda: self.command(*command, "incident", "list")["items"], "the incident")
+        is_named = incident["code"] == "EVENTS_LOST" and lost in incident["cause"]
+        expect(is_named, "the incident does not name the lost execution", json.dumps(incident))
+        until(lambda: self.command(*command, "status")["backup"]["state"] == "well", "the backup to resume")
+        self.stop_up()
 
     def cluster(self) -> None:
         ports = [(free_port(), free_port()) for _ in range(3)]

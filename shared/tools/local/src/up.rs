@@ -456,9 +456,13 @@ pub async fn shut_down(directory: &Directory, screen: Screen, children: Children
     let _ = std::fs::remove_file(directory.context());
     let _ = std::fs::remove_file(directory.root().join(HOOK_FILE));
     if !children.is_empty() {
-        let text =
-            "services first, then the broker; press Ctrl-C again to kill the remaining processes";
-        screen.note("stopping", text);
+        let order = if children.brokers().is_empty() {
+            "the services"
+        } else {
+            "services first, then the broker"
+        };
+        let text = format!("{order}; press Ctrl-C again to kill the remaining processes");
+        screen.note("stopping", &text);
         children.stop().await;
         screen.note("stopped", "all processes have exited");
     }

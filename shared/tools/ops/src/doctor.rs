@@ -8,7 +8,7 @@
 //! * [`certificates`]: trust and expiry
 //! * [`broker`]: versions, streams, durability; [`disk`]: free space
 //! * [`backup`]: the storage and its lag; [`checkpoints`]: the key that signs evidence
-//! * [`permissions`]: the permissions of broker users; [`callers`]: whether the broker has loaded new principals
+//! * [`permissions`]: the permissions of broker users; [`callers`]: whether new principals can use it
 //! * [`clocks`]: clock skew
 //! * [`access`]: tokens, and the approvers that policies require
 //! * [`agents`]: agents that can reach the work of others

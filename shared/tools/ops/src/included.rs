@@ -49,6 +49,11 @@ impl IncludeDirectory {
         let directory = &self.0;
         fs::create_dir_all(directory)
             .with_context(|| format!("cannot create `{}`", directory.display()))?;
+        let limits = self.limits();
+        if !limits.exists() {
+            replace(&limits, included::LIMITS)
+                .with_context(|| format!("cannot write `{}`", limits.display()))?;
+        }
         let earlier = self.generated_files()?;
         let names: Vec<_> = callers.iter().map(|it| caller_file(&it.name())).collect();
         let others = earlier.keys().filter(|it| !names.contains(it));
@@ -68,6 +73,10 @@ impl IncludeDirectory {
                 .with_context(|| format!("cannot write `{}`", file.display()))?;
         }
         Ok(has_changed)
+    }
+
+    fn limits(&self) -> PathBuf {
+        self.0.join(included::LIMITS_FILE)
     }
 
     /// Returns the file of the accounts if it was written for other passwords than those of `users`.
@@ -121,6 +130,10 @@ impl IncludeDirectory {
             ]);
         }
         lines.push("  }".to_owned());
+        lines.push(format!(
+            "To keep the log from filling the server's store, set a limit in `{}`.",
+            self.limits().display()
+        ));
         lines.join("\n")
     }
 }

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use contracts::{
     ids::{ExecutionId, WorkspaceId},
     position::StreamId,
-    subject::Subject,
+    subject::{AggregateId, Subject},
     time::Timestamp,
 };
 
@@ -38,11 +38,11 @@ impl Loss {
         lost.count += 1;
         lost.has_catalogue_events |= stream == StreamId::Catalogue;
         if let Some(at) = message.stored_at {
-            let (first, last) = lost.period.unwrap_or((at, at));
-            lost.period = Some((first.min(at), last.max(at)));
+            let (start, end) = lost.period.unwrap_or((at, at));
+            lost.period = Some((start.min(at), end.max(at)));
         }
         lost.executions
-            .extend(aggregate.and_then(|it| it.execution_id()));
+            .extend(aggregate.and_then(AggregateId::execution_id));
         if lost.executions.len() > EXECUTIONS_MAX {
             lost.executions.pop_last();
             lost.has_more_executions = true;

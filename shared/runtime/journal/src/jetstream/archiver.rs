@@ -25,6 +25,7 @@ use super::{
     link::Link,
     options::ConnectOptions,
     push_consumer::PushConsumer,
+    servers::query_account_store,
 };
 use crate::{
     Connection as _, Streams as _, Unavailable,
@@ -165,25 +166,7 @@ impl Archiver {
 
     /// Returns the bytes that the broker stores across all streams, and the account's limit if it has one.
     pub async fn broker_store(&self) -> Result<(u64, Option<u64>), Unavailable> {
-        #[derive(Deserialize)]
-        struct Info {
-            storage: u64,
-            limits: Limits,
-        }
-        #[derive(Deserialize)]
-        struct Limits {
-            max_storage: i64,
-        }
-        let empty_request = Value::Null;
-        let info = self
-            .journal
-            .link
-            .api_with_retries("INFO", &empty_request, READ_TIMEOUT);
-        let info: Info = info
-            .await
-            .map_err(|error| Unavailable::new("query storage usage", error))?;
-        let max = u64::try_from(info.limits.max_storage).ok();
-        Ok((info.storage, max.filter(|max| *max > 0)))
+        query_account_store(self.link()).await
     }
 
     /// Returns the streams that are archived.

@@ -14,7 +14,7 @@ use super::{
     connect::{ConnectError, open},
     link::Link,
     options::ConnectOptions,
-    servers::{ServerDetails, query_servers},
+    servers::{ServerDetails, query_account_store, query_servers},
 };
 use crate::{
     Unavailable,
@@ -107,6 +107,11 @@ impl BrokerInspector {
     /// Returns all servers by name. Empty if this user may not query them.
     pub async fn servers(&self) -> Result<BTreeMap<String, ServerDetails>, Unavailable> {
         query_servers(&self.link).await
+    }
+
+    /// Returns the bytes that the account stores, and its limit if it has one. Only the archiver may query them.
+    pub async fn account_store(&self) -> Result<(u64, Option<u64>), Unavailable> {
+        query_account_store(&self.link).await
     }
 
     /// Waits until the connection is lost and established again. Calls `on_loss` in between.

@@ -6,10 +6,14 @@ use async_nats::HeaderMap;
 use bytes::Bytes;
 use futures::StreamExt as _;
 use serde::Deserialize;
+use serde_json::Value;
 use tokio::time::timeout;
 
 use super::{
-    archiver::Archiver, call::CallError, link::Link, versions::is_durable_version,
+    archiver::Archiver,
+    call::{CallError, READ_TIMEOUT},
+    link::Link,
+    versions::is_durable_version,
     write_errors::query_write_errors,
 };
 use crate::{Unavailable, permissions::SERVERS_QUERY};
@@ -158,4 +162,24 @@ pub(super) async fn query_servers(
         servers.entry(name).or_default();
     }
     Ok(servers)
+}
+
+/// Returns the bytes that the account stores, and its limit if it has one. The user must have permission to query them.
+pub(super) async fn query_account_store(link: &Link) -> Result<(u64, Option<u64>), Unavailable> {
+    #[derive(Deserialize)]
+    struct Info {
+        storage: u64,
+        limits: Limits,
+    }
+    #[derive(Deserialize)]
+    struct Limits {
+        max_storage: i64,
+    }
+    let empty_request = Value::Null;
+    let info = link.api_with_retries("INFO", &empty_request, READ_TIMEOUT);
+    let info: Info = info
+        .await
+        .map_err(|error| Unavailable::new("query storage usage", error))?;
+    let max = u64::try_from(info.limits.max_storage).ok();
+    Ok((info.storage, max.filter(|max| *max > 0)))
 }

@@ -121,6 +121,26 @@ impl<'a> Shipper<'a> {
         Ok(())
     }
 
+    /// Fails like [`Self::ship`] if the broker lacks events that the backup has, but changes nothing.
+    pub(super) async fn compare(&self) -> Result<(), StorageError> {
+        let generation = self.journal.tier.generation().await?;
+        if let Some(point) = RecoveryPoint::newest(&generation, None).await? {
+            self.compare_with(&generation, &point).await?;
+        }
+        Ok(())
+    }
+
+    async fn compare_with(
+        &self,
+        generation: &Generation,
+        point: &RecoveryPoint,
+    ) -> Result<(), StorageError> {
+        let streams = self.journal.count.streams().into_iter();
+        let shipped = streams.map(|it| (it, point.shipped(it))).collect();
+        self.lost_windows(generation, &shipped).await?;
+        Ok(())
+    }
+
     /// Publishes the next point if anything has changed. Returns `false` if another shipper was faster.
     async fn extend(&mut self, generation: &Generation) -> Result<bool, StorageError> {
         let journal = self.journal;
@@ -205,9 +225,7 @@ impl<'a> Shipper<'a> {
                     return Ok((point.number + 1, Some(point)));
                 };
                 // An old copy of the broker must not replace even a damaged backup.
-                let streams = self.journal.count.streams().into_iter();
-                let shipped = streams.map(|it| (it, point.shipped(it))).collect();
-                self.lost_windows(generation, &shipped).await?;
+                self.compare_with(generation, &point).await?;
                 error
             }
             Err(error) => error,

@@ -196,6 +196,11 @@ impl StorageAdmin {
         Shipper::new(&self.archiver).ship().boxed().await
     }
 
+    /// Fails with [`StorageError::Lost`] or [`StorageError::Diverged`] if the backup has events that the broker lacks.
+    pub async fn compare(&self) -> Result<(), StorageError> {
+        Shipper::new(&self.archiver).compare().boxed().await
+    }
+
     pub async fn close(&self) {
         self.installer.close().await;
         self.archiver.close().await;

@@ -257,7 +257,6 @@ async fn the_backup_follows_a_broker_that_has_lost_its_newest_events_once_that_i
     restart_after(&mut world, COPY_DISK).await;
     append_filler(&*world.journal().await, STREAM, 10).await;
     admin(&world).await.ship().await.unwrap();
-    let backed_up = messages(&world).await;
 
     restart_after(&mut world, REVERT_DISK).await;
     append_filler(&*world.journal().await, STREAM, 13).await;
@@ -267,7 +266,8 @@ async fn the_backup_follows_a_broker_that_has_lost_its_newest_events_once_that_i
         panic!("the loss was not reported");
     };
     assert_eq!(loss.workspaces.values().map(|it| it.count).sum::<u64>(), 10);
-    assert_eq!(messages(&restore(&generation).await.0).await, backed_up);
+    let unchanged = admin(&world).await.compare().await;
+    assert!(matches!(unchanged, Err(StorageError::Lost(it)) if it == loss));
 
     shipper.accept(loss);
     shipper.ship().await.unwrap();

@@ -64,7 +64,7 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<ExitCode, Failure> {
         groups.extend([
             Group::new("permissions", permissions::check(&setup, &broker).await?),
             Group::new("clocks", clocks::evaluate(&clocks)),
-            Group::new("disk", disk::check(&setup, &broker)),
+            Group::new("disk", Box::pin(disk::check(&setup, &broker)).await),
             Group::new("backup", Box::pin(backup::check(&setup, &broker)).await?),
             Group::new("restore", restore::check(&setup).await),
             Group::new("evidence", checkpoints::check(&setup).await),

@@ -233,6 +233,13 @@ pub fn broker_config(args: &BrokerConfigArgs) -> Result<(), Failure> {
     let callers = principal_users(&passwords, &callers(&principals))?;
     if let Some(path) = &args.include {
         let directory = IncludeDirectory(path.clone());
+        if let Some(file) = directory.foreign_accounts(&users)? {
+            return Err(Failure::Usage(format!(
+                "`{}` has other passwords, so replacing it would lock out the control plane that uses them: specify its \
+                 directory with `--passwords`, or delete this file first",
+                file.display()
+            )));
+        }
         directory.write(&users, &callers)?;
         print_line(&format!("wrote `{}`", path.display()));
         print_line(&directory.instructions(&[]));

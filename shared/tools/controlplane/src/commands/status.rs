@@ -61,9 +61,9 @@ struct Report {
     services: Vec<Finding>,
     channels: Vec<Finding>,
     notifications: Vec<Finding>,
-    /// Present if a joined server has not loaded a new principal.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    broker: Option<Finding>,
+    /// The new principals that cannot use a joined server yet.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    broker: Vec<Finding>,
     /// Absent if the caller can reach neither the log nor the projectors' reports.
     backup: Option<Finding>,
     /// Present if calls wait for the backup, or an operator has accepted the risk of not waiting.
@@ -193,13 +193,15 @@ pub async fn run(global: &GlobalArgs) -> Result<(), Failure> {
 }
 
 /// `up` reloads its own broker, but not one that it has joined.
-async fn pending_reload(global: &GlobalArgs) -> Option<Finding> {
+async fn pending_reload(global: &GlobalArgs) -> Vec<Finding> {
     let file = global.context_file();
-    if global.is_logged_in() || !joined::is_joined(file.parent()?) {
-        return None;
+    if global.is_logged_in() || !file.parent().is_some_and(joined::is_joined) {
+        return Vec::new();
     }
-    let setup = Setup::resolve(BrokerArgs::default().into(), global.context(), Some(&file));
-    callers::check(&setup.ok()?).await
+    match Setup::resolve(BrokerArgs::default().into(), global.context(), Some(&file)) {
+        Ok(setup) => callers::check(&setup).await,
+        Err(_) => Vec::new(),
+    }
 }
 
 async fn stopped(api: &Api, record: &Record) -> Result<Vec<Finding>, Failure> {

@@ -70,6 +70,14 @@ pub fn is_joined(data: &Path) -> bool {
     Settings::read(data).is_ok_and(|it| it.joined.is_some())
 }
 
+pub(super) fn restore_advice(directory: &Directory) -> String {
+    let [data, key] = [directory.root(), &directory.checkpoint_key()]
+        .map(|it| shell_quote(&it.to_string_lossy()));
+    format!(
+        "to recover, stop `up`, and run `controlplane restore {data} --data NEW_DIRECTORY --checkpoint-key {key}`"
+    )
+}
+
 impl Joined {
     pub fn new(url: &BrokerUrl, include: &Path, tls: NatsTls) -> Self {
         Self {
@@ -136,7 +144,7 @@ impl Joined {
             if let Some(file) = self.directory().foreign_accounts(&live.config.users)? {
                 return Err(Failure::Unsuccessful(format!(
                     "`{}` has other passwords, so this restore would lock out a control plane that is still running\n\
-                     to keep those passwords, pass `--checkpoint-key`; otherwise stop that control plane, delete this file, and \
+                     to keep those passwords, pass the key that it used last as `--checkpoint-key`; otherwise stop that control plane, delete this file, and \
                      repeat the restore",
                     file.display()
                 )));
@@ -197,11 +205,10 @@ impl Joined {
     }
 
     fn lost_log(&self, setup: &LocalSetup<'_>) -> String {
-        let url = &self.url;
-        let data = shell_quote(&setup.directory.root().to_string_lossy());
         format!(
-            "{url} does not have this control plane's log: check the server's `store_dir`; \
-             if the log is lost, stop `up`, and run `controlplane restore {data} --data NEW_DIRECTORY`"
+            "{} does not have this control plane's log: check the server's `store_dir`; {}",
+            self.url,
+            restore_advice(setup.directory)
         )
     }
 
@@ -236,10 +243,11 @@ impl Joined {
     ) -> Result<(), Failure> {
         let inspector = BrokerInspector::open(&broker.required_options(INSTALLER)?).await;
         let inspector = inspector.map_err(connection_error)?;
-        let (url, broker, screen) = (self.url.clone(), broker.clone(), setup.screen);
+        let broker = broker.clone();
+        let screen = setup.screen;
+        let disconnected = format!("lost the connection to {}, reconnecting", self.url);
         let lost_log = self.lost_log(setup);
         let reporting = async move {
-            let disconnected = format!("lost the connection to {url}, reconnecting");
             loop {
                 let report = || screen.note("nats-server", &disconnected);
                 inspector.next_outage(report).await;

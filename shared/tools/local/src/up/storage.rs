@@ -124,6 +124,7 @@ async fn attach_exclusive(
             args,
             admin: &admin,
             screen: setup.screen,
+            is_joined: setup.args.nats_include.is_some(),
         };
         Some(Box::pin(attachment.run(current)).await?)
     };

@@ -46,6 +46,8 @@ pub enum Backup {
     Unusable(String),
     Damaged(String),
     Fenced(String),
+    /// The backup has events that the broker lacks.
+    Ahead(String),
     Incomplete,
     Shipped(BackupStatus),
 }
@@ -234,6 +236,8 @@ async fn inspect(setup: &Setup, journal: &JetStreamJournal, binding: &Binding) -
     let is_host = setup.directory.is_some() || Path::new(PACKAGED_STORE).exists();
     if !is_host && (lacks_secret || lacks_directory) {
         Backup::Elsewhere(format_error_chain(&error))
+    } else if matches!(error, StorageError::Diverged(_)) {
+        Backup::Ahead(error.to_string())
     } else if matches!(error, StorageError::Corrupt { .. }) {
         Backup::Damaged(error.to_string())
     } else {
@@ -254,7 +258,7 @@ pub fn evaluate(location: &Location, backup: &Backup) -> Finding {
             format!("the newest backup cannot be restored: {cause}"),
             "a projector rewrites recent files within 10 minutes, and when it starts",
         ),
-        Backup::Fenced(reason) => Finding::problem_without_advice(reason),
+        Backup::Fenced(reason) | Backup::Ahead(reason) => Finding::problem_without_advice(reason),
         Backup::Incomplete => Finding::warning(
             format!("the first backup in `{location}` is not complete"),
             CHECK_PROJECTOR,

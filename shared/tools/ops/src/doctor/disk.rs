@@ -2,7 +2,14 @@
 
 use std::path::Path;
 
-use super::{broker::Broker, finding::Finding, setup::Setup};
+use edge::config::archive;
+use journal::{broker::included::LIMITS_FILE, jetstream::BrokerInspector};
+
+use super::{
+    broker::{Broker, BrokerInfo},
+    finding::Finding,
+    setup::Setup,
+};
 
 /// Usage above this percentage is reported as a problem. Appends are rejected once a store or disk is full.
 const USAGE_PERCENT_MAX: u64 = 90;
@@ -23,7 +30,7 @@ impl StorageUsage {
     }
 }
 
-pub fn check(setup: &Setup, broker: &Broker) -> Vec<Finding> {
+pub async fn check(setup: &Setup, broker: &Broker) -> Vec<Finding> {
     let servers = broker.info().map(|info| &info.servers);
     let is_single_server = servers.is_some_and(|servers| servers.len() == 1);
     let limited = servers.into_iter().flatten();
@@ -41,7 +48,40 @@ pub fn check(setup: &Setup, broker: &Broker) -> Vec<Finding> {
         })
         .collect();
     usages.extend(setup.directory.as_deref().and_then(disk_usage));
-    evaluate(&usages)
+    let mut findings = evaluate(&usages);
+    if let Some(info) = broker.info() {
+        findings.extend(check_account(setup, info).await);
+    }
+    findings
+}
+
+/// A server that only includes our accounts does not report its own usage.
+async fn check_account(setup: &Setup, info: &BrokerInfo) -> Option<Finding> {
+    let options = setup.broker.options(archive::USER).ok()??;
+    let inspector = BrokerInspector::open(&options).await.ok()?;
+    let store = inspector.account_store().await;
+    inspector.close().await;
+    let (used, limit) = store.ok()?;
+    let Some(capacity) = limit else {
+        let text = format!(
+            "the log uses {} without a limit, and the server does not report its free space: set `max_file` in the \
+             included `{LIMITS_FILE}`",
+            format_size(used)
+        );
+        return info.servers.is_empty().then(|| Finding::unknown(text));
+    };
+    let mut finding = evaluate_usage(&StorageUsage {
+        name: format!("the account's storage limit of {}", format_size(capacity)),
+        used,
+        capacity,
+        is_broker_limit: false,
+    });
+    if let Some(advice) = &mut finding.advice {
+        *advice = format!(
+            "raise the account's `max_file`, in `{LIMITS_FILE}` if it is included, and reload nats-server"
+        );
+    }
+    Some(finding)
 }
 
 /// Returns the usage of the disk that contains `directory`. A disk without free inodes counts as full.

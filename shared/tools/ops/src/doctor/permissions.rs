@@ -102,7 +102,7 @@ pub async fn check(setup: &Setup, broker: &Broker) -> Result<Vec<Finding>, Failu
         findings.retain(|it| it.state != State::Well);
         findings.push(problem);
     }
-    findings.extend(super::callers::check(setup).await);
+    findings.extend(Box::pin(super::callers::check(setup)).await);
     Ok(findings)
 }
 

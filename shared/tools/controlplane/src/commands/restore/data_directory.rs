@@ -99,6 +99,9 @@ impl Run {
         let original = clients.as_ref().and_then(|it| it.joined.as_ref());
         let original = original.or_else(|| saved.as_ref()?.joined());
         let joined = self.select_joined(original)?;
+        if original.is_some() && joined.is_none() && !self.args.drill {
+            self.advise("intents that were published after the backup remain in the server's inbox, and do not run: their publishers must repeat them");
+        }
         let (broker, replicas) = if let Some(joined) = &joined {
             if let Some(saved) = passwords {
                 saved.restore_services(&Passwords(directory.secrets()))?;

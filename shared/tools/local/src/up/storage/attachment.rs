@@ -17,13 +17,15 @@ use terminal::screen::Screen;
 use tokio::time::timeout;
 
 use super::{CHECK_TIMEOUT, TOPIC, record::Record, require_unfenced};
-use crate::up::directory::Directory;
+use crate::up::{directory::Directory, joined::restore_advice};
 
 pub(super) struct Attachment<'a> {
     pub directory: &'a Directory,
     pub args: &'a StorageArgs,
     pub admin: &'a StorageAdmin,
     pub screen: Screen,
+    /// Whether someone else manages the broker's disk, and may have replaced it with an older copy.
+    pub is_joined: bool,
 }
 
 impl Attachment<'_> {
@@ -115,7 +117,10 @@ impl Attachment<'_> {
         let (unfenced, opened) = tokio::join!(require_unfenced(&current), opening);
         unfenced?;
         let problem = match opened {
-            Ok(Ok(_)) => return Ok(true),
+            Ok(Ok(_)) => {
+                self.require_whole_log(location).await?;
+                return Ok(true);
+            }
             Ok(Err(error @ StorageError::WrongKey { .. })) => {
                 return Err(Failure::Usage(format!(
                     "{error}\nput the current key back; to rotate it, keep it in place and specify a second file"
@@ -141,6 +146,20 @@ impl Attachment<'_> {
             "until the storage is available, nothing is backed up and archived events cannot be read: {problem}"
         ));
         Ok(false)
+    }
+
+    /// The services would repeat the calls whose events are missing. A restore brings those events back.
+    async fn require_whole_log(&self, location: &Location) -> Result<(), Failure> {
+        if self.is_joined
+            && let Err(StorageError::Lost(_) | StorageError::Diverged(_)) =
+                self.admin.compare().await
+        {
+            return Err(Failure::Unsuccessful(format!(
+                "the backup in `{location}` has events that the server has lost, so their calls could run again\n{}",
+                restore_advice(self.directory)
+            )));
+        }
+        Ok(())
     }
 
     /// Completes the new backup, and then deletes the copies in the same location and in the data directory.

@@ -25,6 +25,7 @@ pub async fn prepare(
             args: &StorageArgs::default(),
             admin: &admin,
             screen,
+            is_joined: false,
         };
         Box::pin(attachment.run(Some(current))).await?;
     }
