@@ -261,13 +261,20 @@ async fn the_backup_follows_a_broker_that_has_lost_its_newest_events_once_that_i
     restart_after(&mut world, REVERT_DISK).await;
     append_filler(&*world.journal().await, STREAM, 13).await;
     let archiver = archiver_of(&world).await;
+    archiver.migrate(|| {}).await.unwrap();
     let mut shipper = Shipper::new(&archiver);
-    let Err(StorageError::Lost(loss)) = shipper.ship().await else {
-        panic!("the loss was not reported");
+    let shipped = shipper.ship().await;
+    let Err(StorageError::Lost(loss)) = shipped else {
+        panic!("the loss was not reported: {shipped:?}");
     };
     assert_eq!(loss.workspaces.values().map(|it| it.count).sum::<u64>(), 10);
-    let unchanged = admin(&world).await.compare().await;
-    assert!(matches!(unchanged, Err(StorageError::Lost(it)) if it == loss));
+    let admin = admin(&world).await;
+    admin.binding().await.unwrap();
+    let unchanged = admin.compare().await;
+    assert!(
+        matches!(&unchanged, Err(StorageError::Lost(it)) if *it == loss),
+        "{unchanged:?}"
+    );
 
     shipper.accept(loss);
     shipper.ship().await.unwrap();
