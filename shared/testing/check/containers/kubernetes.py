@@ -64,8 +64,9 @@ class Kubernetes:
         for job in (it for it in self.pods if it.is_job):
             container = self.container(job, job.spec["containers"][0])
             self.engine.until(container, partial(self.engine.complete, container), "complete")
-        self.start([it for it in self.pods if not it.is_job and it not in brokers])
+        # A gateway reaches the API through the ingress, and is not ready without it.
         self.start_ingress()
+        self.start([it for it in self.pods if not it.is_job and it not in brokers])
         self.equip_operator()
         self.check_presence(brokers)
 
