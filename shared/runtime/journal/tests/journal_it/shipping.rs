@@ -263,9 +263,9 @@ async fn the_backup_follows_a_broker_that_has_lost_its_newest_events_once_that_i
     let archiver = archiver_of(&world).await;
     archiver.migrate(|| {}).await.unwrap();
     let mut shipper = Shipper::new(&archiver);
-    let shipped = shipper.ship().await;
-    let Err(StorageError::Lost(loss)) = shipped else {
-        panic!("the loss was not reported: {shipped:?}");
+    let result = shipper.ship().await;
+    let Err(StorageError::Lost(loss)) = result else {
+        panic!("the loss was not reported: {result:?}");
     };
     assert_eq!(loss.workspaces.values().map(|it| it.count).sum::<u64>(), 10);
     let admin = admin(&world).await;
