@@ -195,7 +195,8 @@ pub(crate) fn catalogue_error(error: &FollowError) -> Problem {
         FollowError::Unavailable(error) => unavailable(error),
         FollowError::Newer(_)
         | FollowError::Unreadable { .. }
-        | FollowError::LogTruncated { .. } => {
+        | FollowError::LogTruncated { .. }
+        | FollowError::EventsLost(_) => {
             tracing::error!(
                 reason = format_error_chain(error),
                 "the catalog is unusable"

@@ -43,6 +43,14 @@ impl Service {
         }
     }
 
+    /// Returns whether the service accepts work or causes effects, so that it must not use a replaced or outdated log.
+    pub const fn acts_externally(self) -> bool {
+        match self {
+            Self::Intake | Self::Executor | Self::Notifier => true,
+            Self::Planner | Self::Verifier | Self::Projector => false,
+        }
+    }
+
     /// Returns the `ce-source` of the events that this service writes.
     pub fn source(self) -> String {
         format!("/control-plane/{}", self.as_str())

@@ -1,6 +1,6 @@
 //! The lifecycle of a service process: configuration, connection, health, work and shutdown.
 //!
-//! * [`restore`]: fences, unfinished restores and drills
+//! * [`restore`]: fences, lost events, unfinished restores and drills
 //! * [`shutdown`]: graceful, observable shutdown
 //! * [`usage`]: command-line argument handling
 
@@ -86,23 +86,11 @@ where
         _ = signals.next() => return Ok(()),
     };
     let journal: Arc<dyn Journal> = connected.clone();
-    let mut host = Host::new(
-        service,
-        Arc::clone(&journal),
-        Arc::new(System),
-        config.ack_wait,
-        shutdown.clone(),
-    );
-    host.fold_age_max = freshness::fold_age_max(config.archive.live);
-    let metrics = Arc::clone(&host.metrics);
-    connected.observe_group_commits(move |events, commit_outcome| {
-        metrics
-            .log
-            .record_group(events, observe::group_outcome(commit_outcome));
-    });
-    host.tracer = logging::tracer(&host.process(), &config.traces, &host.metrics);
-    let host = Arc::new(host);
-    restore::enforce_fence(&host).await?;
+    let host = Arc::new(create_host(service, &connected, &config, shutdown.clone()));
+    tokio::select! {
+        usable = restore::require_usable_log(&host) => usable?,
+        _ = signals.next() => return Ok(()),
+    }
     tokio::spawn(host::incident::report_catalogue_losses(Arc::clone(&host)));
     let shutdown_state = Arc::new(ShutdownState::new(Arc::clone(&host)));
     let serves_api = matches!(service, Service::Intake | Service::Projector);
@@ -173,6 +161,30 @@ where
         Some(reason) => anyhow::bail!("{reason}"),
         None => task_result,
     }
+}
+
+fn create_host(
+    service: Service,
+    journal: &Arc<JetStreamJournal>,
+    config: &Config,
+    shutdown: CancellationToken,
+) -> Host {
+    let mut host = Host::new(
+        service,
+        journal.clone(),
+        Arc::new(System),
+        config.ack_wait,
+        shutdown,
+    );
+    host.fold_age_max = freshness::fold_age_max(config.archive.live);
+    let metrics = Arc::clone(&host.metrics);
+    journal.observe_group_commits(move |events, commit_outcome| {
+        metrics
+            .log
+            .record_group(events, observe::group_outcome(commit_outcome));
+    });
+    host.tracer = logging::tracer(&host.process(), &config.traces, &host.metrics);
+    host
 }
 
 async fn write_access_log(host: Arc<Host>, stop: CancellationToken) {

@@ -4,6 +4,7 @@
 use std::sync::{Arc, OnceLock};
 
 use contracts::{
+    event::Service,
     position::StreamId,
     subject::{AggregateId, Subject},
 };
@@ -37,6 +38,7 @@ pub struct Follower {
     /// lose a hold or a revocation, so the catalog then stays before it.
     violation: OnceLock<(AggregateId, Violation)>,
     losses: Losses,
+    requires_whole_log: bool,
 }
 
 /// The incidents for events that were skipped because their payload is lost.
@@ -69,6 +71,9 @@ pub enum FollowError {
     /// The log was restored to a point before events that this process has already read. The process must restart.
     #[error("the catalog ends at sequence {end}, but this process has already read up to {seen}")]
     LogTruncated { end: u64, seen: u64 },
+    /// The broker has returned without events that the backup has. The process must restart.
+    #[error("{0}")]
+    EventsLost(String),
 }
 
 impl FollowError {
@@ -98,6 +103,7 @@ impl FollowError {
                 end: *end,
                 seen: *seen,
             },
+            Self::EventsLost(reason) => Self::EventsLost(reason.clone()),
         }
     }
 }
@@ -109,6 +115,7 @@ impl Follower {
             journal,
             violation: OnceLock::new(),
             losses: Losses::default(),
+            requires_whole_log: false,
             latest: watch::Sender::new(Arc::new(Catalogue::empty())),
             state: Mutex::new(State {
                 catalogue: Arc::new(Catalogue::empty()),
@@ -116,6 +123,15 @@ impl Follower {
                 failed: None,
                 epoch,
             }),
+        }
+    }
+
+    /// Creates the follower of a service. If that causes effects, nothing is confirmed after a reconnection until the
+    /// log has been compared with its backup, because the calls of any lost events would run again.
+    pub fn of_service(journal: Arc<dyn Journal>, service: Service) -> Self {
+        Self {
+            requires_whole_log: service.acts_externally(),
+            ..Self::new(journal)
         }
     }
 
@@ -148,7 +164,13 @@ impl Follower {
             return Err(error.duplicate());
         }
         let started_at = Instant::now();
-        let outcome = self.confirm(&mut state.catalogue).await;
+        let confirming = async {
+            if self.requires_whole_log && state.epoch != epoch {
+                self.require_whole_log().await?;
+            }
+            self.confirm(&mut state.catalogue).await
+        };
+        let outcome = confirming.await;
         self.latest.send_replace(Arc::clone(&state.catalogue));
         match outcome {
             Ok(()) => {
@@ -198,6 +220,17 @@ impl Follower {
 
     pub(crate) fn losses(&self) -> watch::Receiver<Vec<Incident>> {
         self.losses.subscribe()
+    }
+
+    async fn require_whole_log(&self) -> Result<(), FollowError> {
+        self.journal.require_whole_log().await.map_err(|error| {
+            let reason = format_error_chain(&error);
+            if error.is_loss() {
+                FollowError::EventsLost(reason)
+            } else {
+                Unavailable::new("compare the log with its backup", reason).into()
+            }
+        })
     }
 
     async fn confirm(&self, catalogue: &mut Arc<Catalogue>) -> Result<(), FollowError> {

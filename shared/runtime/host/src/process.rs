@@ -54,7 +54,7 @@ impl Host {
             service,
             incarnation: ambient.incarnation(),
             ambient,
-            catalogue: Follower::new(Arc::clone(&journal)),
+            catalogue: Follower::of_service(Arc::clone(&journal), service),
             journal,
             health: Health::default(),
             access: Recorder::default(),

@@ -119,7 +119,9 @@ impl From<FollowError> for ProcessingError {
             FollowError::Newer(subject) => Self::Newer(subject),
             FollowError::Unavailable(unavailable) => unavailable.into(),
             FollowError::Unreadable { .. } => Self::Stuck(format_error_chain(&error)),
-            FollowError::LogTruncated { .. } => Self::Fatal(format_error_chain(&error)),
+            FollowError::LogTruncated { .. } | FollowError::EventsLost(_) => {
+                Self::Fatal(format_error_chain(&error))
+            }
         }
     }
 }

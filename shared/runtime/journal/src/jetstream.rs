@@ -10,7 +10,7 @@
 //! * `follow`, `consume`, `push_consumer`: stream readers and durable consumers; `shared_feed`: one reader for many short waits
 //! * `archiver`: archives and purges old events; `servers`: server disk usage and versions
 //! * `tier`: whether the log has a storage; `storage_admin`: gives it one; `index`, `segments`: find and read events there
-//! * `shipper`, `recovery_point`, `cleaner`: the continuous backup; `backed_up`: its position
+//! * `shipper`, `recovery_point`, `cleaner`: the continuous backup; `backed_up`: its position; `comparison`: what only it has
 //! * `erasure`: hides and deletes erased data
 //! * `inbox`: messages published for intake; `outbox`: their outcomes; `snapshot`: stream backups in files
 //! * `serve`, `external`, `worker_connections`: requests between services, callers and workers
@@ -29,6 +29,7 @@ mod archiver;
 mod backed_up;
 mod call;
 mod cleaner;
+mod comparison;
 mod connect;
 mod consume;
 mod direct;
@@ -174,6 +175,10 @@ impl Connection for JetStreamJournal {
 
     async fn fence(&self) -> Result<Option<Fence>, StorageError> {
         self.tier.fence(&self.link).await
+    }
+
+    async fn require_whole_log(&self) -> Result<(), StorageError> {
+        self.compare_with_backup().await
     }
 
     async fn has_external_backup(&self) -> bool {

@@ -135,6 +135,12 @@ pub trait Connection: Send + Sync {
         Ok(None)
     }
 
+    /// Fails with an error for which [`is_loss`](generation::StorageError::is_loss) holds if the backup has events that
+    /// the broker lacks. Succeeds if there is no backup, or if its storage is unavailable.
+    async fn require_whole_log(&self) -> Result<(), generation::StorageError> {
+        Ok(())
+    }
+
     /// Returns `false` if there is no storage, or if it is in `up`'s data directory and would be lost with the broker.
     async fn has_external_backup(&self) -> bool {
         false

@@ -3,6 +3,7 @@
 
 use std::{
     convert::Infallible,
+    future::pending,
     io::{self, Write as _},
     time::Duration,
 };
@@ -120,6 +121,7 @@ async fn follow(
     has_shipped: &watch::Sender<bool>,
     reporter: &Reporter,
 ) {
+    let first_epoch = host.journal.epoch();
     let mut requests = None;
     let mut waiting = Vec::new();
     loop {
@@ -135,7 +137,7 @@ async fn follow(
             is_printed: false,
         };
         let has_storage = tokio::select! {
-            has_storage = ship_with_retries(host, archiver, shipper) => has_storage,
+            has_storage = ship_with_retries(host, archiver, shipper, first_epoch) => has_storage,
             never = lag.report(host, reporter) => match never {},
         };
         lag.end(host);
@@ -190,11 +192,16 @@ async fn next_request(requests: &mut Option<Box<dyn Requests>>) -> Incoming {
     {
         return request;
     }
-    std::future::pending().await
+    pending().await
 }
 
 /// Returns `false` if the log has no storage.
-async fn ship_with_retries(host: &Host, archiver: &Archiver, shipper: &mut Shipper<'_>) -> bool {
+async fn ship_with_retries(
+    host: &Host,
+    archiver: &Archiver,
+    shipper: &mut Shipper<'_>,
+    first_epoch: u64,
+) -> bool {
     let mut warned_at: Option<Instant> = None;
     loop {
         let attempt = async {
@@ -209,6 +216,11 @@ async fn ship_with_retries(host: &Host, archiver: &Archiver, shipper: &mut Shipp
                 return true;
             }
             Err(StorageError::Unbound) => return false,
+            // Only a start shows whether the read model has these events. If it does, an operator must decide.
+            Err(error @ StorageError::Lost(_)) if host.journal.epoch() != first_epoch => {
+                host.fail(error.to_string());
+                return pending().await;
+            }
             Err(StorageError::Lost(events)) => match Box::pin(loss::report(host, &events)).await {
                 Ok(()) => shipper.accept(events),
                 Err(error) => {

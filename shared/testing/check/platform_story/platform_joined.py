@@ -28,6 +28,13 @@ def book(account: str) -> str:
     if not Path(account).exists():
         raise RuntimeError("no such account")
     return "booked"
+
+# A write would wait for the backup.
+@skill.action(effect="read", risk="low")
+def stamp() -> str:
+    with Path("stamps.txt").open("a") as stamps:
+        stamps.write("stamp\\n")
+    raise RuntimeError("the SDK remembers only a call that has succeeded")
 """
 
 
@@ -45,7 +52,7 @@ class Joined(Site):
 
     def join(self, *options: str) -> None:
         project = self.root / "controlplane.yaml"
-        rules = "rules:\n  - deny: bank/close\n  - allow: [bank/bounce, bank/mail, bank/book]"
+        rules = "rules:\n  - deny: bank/close\n  - allow: [bank/bounce, bank/mail, bank/book, bank/stamp]"
         project.write_text(project.read_text().replace("rules:", rules))
         worker = self.root / "bank/skill.py"
         worker.write_text(worker.read_text().replace("if __name__", f"{MORE_ACTIONS}\nif __name__"))

@@ -9,12 +9,14 @@ from pathlib import Path
 
 from harness import expect
 from network import free_port
-from platform_joined import ECHO, UP, Joined
+from platform_joined import ECHO, UP, Joined, refund
 from platform_site import Client, Parts, kinds, until
 
+LOST = "events that the server has lost"
 
-def receives(client: Client, outcome: tuple[str, str]) -> bool:
-    return outcome in kinds(client.fetch())
+
+def receives(client: Client, outcome: tuple[str, str], principal: str = "billing") -> bool:
+    return outcome in kinds(client.fetch(principal))
 
 
 class Recovery(Joined):
@@ -22,7 +24,7 @@ class Recovery(Joined):
         return [
             ("the control plane joins the server", partial(self.join, "--storage", "storage")),
             ("it recovers its data directory, its log, or both", self.recovery),
-            ("`up` does not continue an older copy of the store", self.older_store),
+            ("no call is repeated from an older copy of the store", self.older_store),
             ("a store that is lost while `up` runs is reported", self.lost_store),
             ("a restore moves the log out of the server, and back", self.move),
             ("without a backup, the log's users remain", self.take_over),
@@ -82,17 +84,36 @@ class Recovery(Joined):
         self.expect_service("without-both", password)
 
     def older_store(self) -> None:
-        self.change_store(lambda it: shutil.copytree(it, self.root / "older"))
         self.start_up()
         self.run("controlplane", "hold", "lift", "--restore", "--yes")
-        self.shop.publish("forgotten", ECHO, {"message": "hello"}, "shipping")
-        [found] = until(lambda: self.command("execution", "list", "--search", "forgotten")["items"], "the execution")
         self.stop_up()
-        self.change_store(shutil.rmtree)
-        self.change_store((self.root / "older").rename)
+        self.shop.publish("forgotten", "bank/stamp", {}, "shipping")
+        self.change_store(lambda it: shutil.copytree(it, self.root / "older"))
+        self.start_up()
+        until(partial(receives, self.shop, ("forgotten", "failed"), "shipping"), "the outcome")
+        [found] = self.command("execution", "list", "--search", "forgotten")["items"]
+        # A payment waits for the backup.
+        self.shop.publish("paid", "bank/refund", refund("7", 100), "shipping")
+        until(partial(receives, self.shop, ("paid", "done"), "shipping"), "the payment")
+        stamps = (self.root / "bank/stamps.txt").read_text()
+
+        def revert(store: Path) -> None:
+            shutil.rmtree(store)
+            (self.root / "older").rename(store)
+
+        # The services must stop by themselves, as they do without `up`.
+        self.up.send_signal(signal.SIGSTOP)
+        try:
+            self.change_store(revert)
+            self.processes.until(self.up, self.root / ".control-plane/logs/intake.log", "has lost its newest events")
+        finally:
+            self.up.send_signal(signal.SIGCONT)
+        expect(self.processes.wait(self.up, 60) != 0, "`up` has succeeded", self.output("up"))
+        expect(LOST in self.output("up"), "`up` does not report the older log", self.output("up"))
+        expect((self.root / "bank/stamps.txt").read_text() == stamps, "the call was repeated")
         for file in self.root.glob(".control-plane/read-model.*"):
             file.unlink()
-        expect("events that the server has lost" in self.refusal(*UP), "`up` continues an older log")
+        expect(LOST in self.refusal(*UP), "`up` starts on an older log")
         self.change_store(shutil.rmtree)
         shutil.rmtree(self.root / ".control-plane")
         self.run("controlplane", "restore", "storage", "--checkpoint-key", "checkpoints.pem")

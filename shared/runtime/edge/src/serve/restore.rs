@@ -2,14 +2,13 @@
 
 use std::{convert::Infallible, sync::Arc, time::Duration};
 
-use contracts::event::Service;
 use host::process::Host;
 use journal::{
     format_error_chain,
-    generation::Fence,
+    generation::{Fence, StorageError},
     jetstream::{JetStreamJournal, RestoreMark},
 };
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout};
 
 use crate::config::Config;
 
@@ -21,6 +20,10 @@ const FIRST_CHECK_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The limit for later checks, which delay nothing.
 const CHECK_TIMEOUT: Duration = Duration::from_secs(15);
+
+/// How long a start waits for a keeper to report lost events, and the interval between its checks.
+const LOSS_REPORT_TIMEOUT: Duration = Duration::from_secs(30);
+const LOSS_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Fails on a partly restored log. In a drill, removes the settings that lead to the original's recipients.
 pub(super) async fn apply_mark(
@@ -42,13 +45,17 @@ pub(super) async fn apply_mark(
     Ok(())
 }
 
-/// Fails if a restore has replaced this installation, and otherwise stops the process as soon as one does.
-pub(super) async fn enforce_fence(host: &Arc<Host>) -> anyhow::Result<()> {
-    match host.service {
-        Service::Executor | Service::Intake | Service::Notifier => {}
-        // These accept no work and cause no effects, and the replaced log stays readable.
-        Service::Planner | Service::Verifier | Service::Projector => return Ok(()),
+/// Fails if the service would act on a replaced or outdated log. The other services keep such a log readable.
+pub(super) async fn require_usable_log(host: &Arc<Host>) -> anyhow::Result<()> {
+    if host.service.acts_externally() {
+        enforce_fence(host).await?;
+        require_whole_log(host).await?;
     }
+    Ok(())
+}
+
+/// Fails if a restore has replaced this installation, and otherwise stops the process as soon as one does.
+async fn enforce_fence(host: &Arc<Host>) -> anyhow::Result<()> {
     if let Ok(Ok(Some(fence))) = timeout(FIRST_CHECK_TIMEOUT, host.journal.fence()).await {
         anyhow::bail!("{fence}");
     }
@@ -64,6 +71,19 @@ pub(super) async fn enforce_fence(host: &Arc<Host>) -> anyhow::Result<()> {
             .await
     });
     Ok(())
+}
+
+/// Fails if the backup has events that the broker lacks, unless a keeper reports them as lost and continues without them.
+async fn require_whole_log(host: &Host) -> anyhow::Result<()> {
+    let deadline = Instant::now() + LOSS_REPORT_TIMEOUT;
+    loop {
+        match host.journal.require_whole_log().await {
+            Ok(()) => return Ok(()),
+            Err(error @ StorageError::Diverged(_)) => return Err(error.into()),
+            Err(error) if Instant::now() >= deadline => return Err(error.into()),
+            Err(_) => sleep(LOSS_CHECK_INTERVAL).await,
+        }
+    }
 }
 
 /// Passes on the result of each successful check.

@@ -41,8 +41,8 @@ pub enum StorageError {
     )]
     Diverged(Box<Location>),
     #[error(
-        "the broker has lost its newest events, which the backup has: restore them, or start the control plane to \
-         continue without them"
+        "the broker has lost its newest events, which the backup has: run `controlplane restore`; to continue without \
+         them, start the projector without its database"
     )]
     Lost(Loss),
     #[error(transparent)]
@@ -76,5 +76,10 @@ impl StorageError {
     /// Returns whether the storage responded, but without an intact file.
     pub fn is_damage(&self) -> bool {
         matches!(self, Self::Missing { .. } | Self::Corrupt { .. })
+    }
+
+    /// Returns whether the backup has events that the broker lacks.
+    pub fn is_loss(&self) -> bool {
+        matches!(self, Self::Lost(_) | Self::Diverged(_))
     }
 }

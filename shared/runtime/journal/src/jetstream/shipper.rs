@@ -19,9 +19,7 @@ use super::{
     snapshot::SnapshotClient,
 };
 use crate::{
-    Connection as _, Messaging as _,
-    archive::LIVE_AGE_MIN,
-    format_error_chain,
+    Connection as _, Messaging as _, format_error_chain,
     generation::{Generation, Loss, StorageError, window_file},
     read_cache::ReadCache,
     request::{BACKUP_SUBJECT, Requests},
@@ -121,26 +119,6 @@ impl<'a> Shipper<'a> {
         Ok(())
     }
 
-    /// Fails like [`Self::ship`] if the broker lacks events that the backup has, but changes nothing.
-    pub(super) async fn compare(&self) -> Result<(), StorageError> {
-        let generation = self.journal.tier.generation().await?;
-        if let Some(point) = RecoveryPoint::newest(&generation, None).await? {
-            self.compare_with(&generation, &point).await?;
-        }
-        Ok(())
-    }
-
-    async fn compare_with(
-        &self,
-        generation: &Generation,
-        point: &RecoveryPoint,
-    ) -> Result<(), StorageError> {
-        let streams = self.journal.count.streams().into_iter();
-        let shipped = streams.map(|it| (it, point.shipped(it))).collect();
-        self.lost_windows(generation, &shipped).await?;
-        Ok(())
-    }
-
     /// Publishes the next point if anything has changed. Returns `false` if another shipper was faster.
     async fn extend(&mut self, generation: &Generation) -> Result<bool, StorageError> {
         let journal = self.journal;
@@ -159,7 +137,8 @@ impl<'a> Shipper<'a> {
         let mut queues = previous.as_ref().map(|it| &it.queues);
         if previous.is_none() || previous != self.newest || self.compared_in != Some(epoch) {
             generation.require_current().await?;
-            for (stream, window) in self.lost_windows(generation, &shipped).await? {
+            let lost = journal.lost_windows(generation, &shipped, &self.accepted_loss);
+            for (stream, window) in lost.await? {
                 shipped.insert(stream, self.through_windows(window));
                 queues = None;
             }
@@ -210,6 +189,7 @@ impl<'a> Shipper<'a> {
         &mut self,
         generation: &Generation,
     ) -> Result<(u64, Option<RecoveryPoint>), StorageError> {
+        let journal = self.journal;
         let is_due = self
             .verified_at
             .is_none_or(|it| it.elapsed() >= VERIFICATION_INTERVAL);
@@ -225,7 +205,10 @@ impl<'a> Shipper<'a> {
                     return Ok((point.number + 1, Some(point)));
                 };
                 // An old copy of the broker must not replace even a damaged backup.
-                self.compare_with(generation, &point).await?;
+                let shipped = journal.shipped_in(&point);
+                journal
+                    .lost_windows(generation, &shipped, &self.accepted_loss)
+                    .await?;
                 error
             }
             Err(error) => error,
@@ -359,70 +342,5 @@ impl<'a> Shipper<'a> {
             last: windows * self.journal.window.get(),
             ..Shipped::default()
         }
-    }
-
-    /// Returns the first window in which each stream has lost shipped events, if that loss was accepted.
-    async fn lost_windows(
-        &self,
-        generation: &Generation,
-        shipped: &BTreeMap<StreamId, Shipped>,
-    ) -> Result<BTreeMap<StreamId, u64>, StorageError> {
-        let mut loss = Loss::default();
-        let mut windows = BTreeMap::new();
-        for (stream, shipped) in shipped {
-            let window = self.first_lost_window(generation, *stream, shipped, &mut loss);
-            windows.extend(window.await?.map(|it| (*stream, it)));
-        }
-        if !loss.workspaces.is_empty() && loss != self.accepted_loss {
-            return Err(StorageError::Lost(loss));
-        }
-        Ok(windows)
-    }
-
-    /// Adds the shipped events that the broker has lost to `loss`, as it can in a power failure.
-    ///
-    /// A longer loss is an error. The broker's disk is then an old copy, and the backup may be the only newer one.
-    async fn first_lost_window(
-        &self,
-        generation: &Generation,
-        stream: StreamId,
-        shipped: &Shipped,
-        loss: &mut Loss,
-    ) -> Result<Option<u64>, StorageError> {
-        let journal = self.journal;
-        let Some(hash) = shipped.last_hash else {
-            return Ok(None);
-        };
-        let found = journal.read_live(stream, shipped.last - 1, 1).await?.pop();
-        if found.is_some_and(|it| it.sequence > shipped.last || it.raw.stored_hash() == hash) {
-            return Ok(None);
-        }
-        let live = journal.live_range(stream).await?;
-        let mut newest_at = None;
-        let mut first_lost = shipped.last;
-        let segments = shipped.segments(stream, journal.window.window_of(live.first_seq).index);
-        'segments: for name in segments.iter().rev() {
-            for message in generation.read_segment(name).await?.into_iter().rev() {
-                if message.sequence <= live.last_seq {
-                    let found = journal
-                        .read_live(stream, message.sequence - 1, 1)
-                        .await?
-                        .pop();
-                    if found.is_some_and(|it| it.raw.stored_hash() == message.raw.stored_hash()) {
-                        break 'segments;
-                    }
-                }
-                first_lost = message.sequence;
-                loss.add(stream, &message);
-                newest_at = newest_at.or(message.stored_at);
-                let lost_ms = newest_at
-                    .zip(message.stored_at)
-                    .map_or(0, |(newest, at)| newest.since_ms(at));
-                if u128::from(lost_ms) > LIVE_AGE_MIN.as_millis() {
-                    return Err(StorageError::Diverged(generation.location().into()));
-                }
-            }
-        }
-        Ok(Some(journal.window.window_of(first_lost).index))
     }
 }

@@ -196,9 +196,9 @@ impl StorageAdmin {
         Shipper::new(&self.archiver).ship().boxed().await
     }
 
-    /// Fails with [`StorageError::Lost`] or [`StorageError::Diverged`] if the backup has events that the broker lacks.
-    pub async fn compare(&self) -> Result<(), StorageError> {
-        Shipper::new(&self.archiver).compare().boxed().await
+    /// See [`crate::Connection::require_whole_log`].
+    pub async fn require_whole_log(&self) -> Result<(), StorageError> {
+        self.archiver.journal.compare_with_backup().await
     }
 
     pub async fn close(&self) {

@@ -269,8 +269,7 @@ async fn the_backup_follows_a_broker_that_has_lost_its_newest_events_once_that_i
     };
     assert_eq!(loss.workspaces.values().map(|it| it.count).sum::<u64>(), 10);
     let admin = admin(&world).await;
-    admin.binding().await.unwrap();
-    let unchanged = admin.compare().await;
+    let unchanged = admin.require_whole_log().await;
     assert!(
         matches!(&unchanged, Err(StorageError::Lost(it)) if *it == loss),
         "{unchanged:?}"
@@ -278,6 +277,7 @@ async fn the_backup_follows_a_broker_that_has_lost_its_newest_events_once_that_i
 
     shipper.accept(loss);
     shipper.ship().await.unwrap();
+    admin.require_whole_log().await.unwrap();
     let expected = messages(&world).await;
     assert_eq!(expected.len(), 23);
     assert_eq!(messages(&restore(&generation).await.0).await, expected);

@@ -16,7 +16,7 @@ use local::up::{
     project::{Reloader, Startup},
     runner::LocalRunner,
     shut_down, start,
-    storage::until_fenced,
+    storage::until_unusable,
 };
 use project::{
     clients::{Draft, configuration::Configuration},
@@ -76,7 +76,7 @@ pub async fn run(mut args: Args, global: &GlobalArgs) -> Result<(), Failure> {
         let result = tokio::select! {
             () = stop.wait() => Ok(()),
             never = Box::pin(serving) => match never {},
-            fenced = Box::pin(until_fenced(&reader, &children)) => Err(fenced),
+            failure = Box::pin(until_unusable(&directory, &reader, &children)) => Err(failure),
             never = Box::pin(connections::follow(&directory, &plane, &runner, screen)) => match never {},
         };
         reloader.stop();

@@ -144,10 +144,11 @@ pub async fn start(
     }
     let mut all = BTreeMap::new();
     let mut intakes = Vec::new();
-    for (instance, child) in instances
-        .into_iter()
-        .zip(children.others().iter().skip(already_started))
-    {
+    let started = children.others().iter().skip(already_started);
+    let mut started: Vec<_> = instances.into_iter().zip(started).collect();
+    // If the broker has lost events, other services wait for the projector, which reports the cause.
+    started.sort_by_key(|(instance, _)| instance.service != Service::Projector);
+    for (instance, child) in started {
         child.ready().await?;
         let file = address_file(settings.directory, instance);
         let text = fs::read_to_string(&file)

@@ -29,8 +29,8 @@ use tokio::time::timeout;
 pub use self::record::of_directory;
 use self::{attachment::Attachment, record::Record};
 use super::{
-    broker::Broker, child::Children, directory::Directory, saved_settings::saver::Saver,
-    setup::LocalSetup,
+    broker::Broker, child::Children, directory::Directory, joined::restore_advice,
+    saved_settings::saver::Saver, setup::LocalSetup,
 };
 
 const TOPIC: &str = "storage";
@@ -79,16 +79,42 @@ pub fn for_restore(directory: &Directory, args: &StorageArgs) -> Result<Settings
     Ok(settings)
 }
 
-/// Waits until a service exits because a restore has replaced this installation, which no restart can change.
-pub async fn until_fenced(reader: &ConnectOptions, children: &Children) -> Failure {
+/// Waits until a service exits because a restore has replaced this installation, or because the broker has lost events.
+/// No restart can change that.
+pub async fn until_unusable(
+    directory: &Directory,
+    reader: &ConnectOptions,
+    children: &Children,
+) -> Failure {
     loop {
         children.next_service_exit().await;
-        if let Ok(Some(current)) = binding(reader).await
-            && let Err(fenced) = require_unfenced(&current).await
-        {
-            return fenced;
+        let Ok(journal) = Box::pin(JetStreamJournal::connect(reader)).await else {
+            continue;
+        };
+        let usable = require_usable(directory, &journal).await;
+        journal.close().await;
+        if let Err(failure) = usable {
+            return failure;
         }
     }
+}
+
+async fn require_usable(directory: &Directory, journal: &JetStreamJournal) -> Result<(), Failure> {
+    let Ok(Some(current)) = journal.binding().await else {
+        return Ok(());
+    };
+    require_unfenced(&current).await?;
+    match journal.require_whole_log().await {
+        Err(error) if error.is_loss() => Err(lost_events(directory, &current.settings.location)),
+        Ok(()) | Err(_) => Ok(()),
+    }
+}
+
+fn lost_events(directory: &Directory, location: &Location) -> Failure {
+    Failure::Unsuccessful(format!(
+        "the backup in `{location}` has events that the server has lost, so their calls could run again\n{}",
+        restore_advice(directory)
+    ))
 }
 
 /// Returns whether the services take the storage's credentials from the environment of this process.

@@ -16,8 +16,8 @@ use ops::storage::{StorageArgs, failure, remaining_copy};
 use terminal::screen::Screen;
 use tokio::time::timeout;
 
-use super::{CHECK_TIMEOUT, TOPIC, record::Record, require_unfenced};
-use crate::up::{directory::Directory, joined::restore_advice};
+use super::{CHECK_TIMEOUT, TOPIC, lost_events, record::Record, require_unfenced};
+use crate::up::directory::Directory;
 
 pub(super) struct Attachment<'a> {
     pub directory: &'a Directory,
@@ -151,13 +151,10 @@ impl Attachment<'_> {
     /// The services would repeat the calls whose events are missing. A restore brings those events back.
     async fn require_whole_log(&self, location: &Location) -> Result<(), Failure> {
         if self.is_joined
-            && let Err(StorageError::Lost(_) | StorageError::Diverged(_)) =
-                self.admin.compare().await
+            && let Err(error) = self.admin.require_whole_log().await
+            && error.is_loss()
         {
-            return Err(Failure::Unsuccessful(format!(
-                "the backup in `{location}` has events that the server has lost, so their calls could run again\n{}",
-                restore_advice(self.directory)
-            )));
+            return Err(lost_events(self.directory, location));
         }
         Ok(())
     }
