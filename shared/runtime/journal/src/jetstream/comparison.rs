@@ -87,6 +87,10 @@ impl JetStreamJournal {
             return Ok(None);
         }
         let live = self.live_range(stream).await?;
+        if live.first_seq > shipped.last {
+            // They were archived and purged, and no event has followed.
+            return Ok(None);
+        }
         let mut newest_at = None;
         let mut first_lost = shipped.last;
         let segments = shipped.segments(stream, self.window.window_of(live.first_seq).index);

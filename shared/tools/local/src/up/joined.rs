@@ -74,7 +74,7 @@ pub(super) fn restore_advice(directory: &Directory) -> String {
     let [data, key] = [directory.root(), &directory.checkpoint_key()]
         .map(|it| shell_quote(&it.to_string_lossy()));
     format!(
-        "to recover, stop `up`, and run `controlplane restore {data} --data NEW_DIRECTORY --checkpoint-key {key}`"
+        "to recover, run `controlplane restore {data} --data NEW_DIRECTORY --checkpoint-key {key}` while `up` is stopped"
     )
 }
 
