@@ -6,18 +6,14 @@ environment, and telemetry off. Everything runs in a network namespace that has 
 0: the check passed; 1: it failed; 2: Node.js is missing; 77: this machine does not allow namespaces.
 """
 
-import os
-import subprocess
 import sys
-import tempfile
 from pathlib import Path
 
 from coding_agents import isolation
 from coding_agents.agents import Agent, ClaudeCode, Codex, Copilot, Gemini
 from coding_agents.scenario import ClaudeCodeScenario, CodexScenario, CopilotScenario, Parts, Scenario
-from dependencies import node_modules
-from harness import node, run_parts
-from tools import HERE, Check, options
+from harness import run_parts
+from tools import Check
 
 SCENARIOS: dict[type[Agent], type[Scenario]] = {
     ClaudeCode: ClaudeCodeScenario,
@@ -37,9 +33,6 @@ class HookCheck(Check):
 
 
 def run_isolated(binaries: Path, root: Path, names: list[str]) -> int:
-    isolation.prepare(root)
-    (root / "bin").mkdir()
-    (root / "bin" / "controlplane").symlink_to(binaries / "controlplane")
     (root / "bin" / "stamp").write_text(STAMP)
     (root / "bin" / "stamp").chmod(0o755)
     check = HookCheck(binaries, root)
@@ -58,29 +51,5 @@ def run_isolated(binaries: Path, root: Path, names: list[str]) -> int:
     return 0 if run_parts(parts, check.processes) else 1
 
 
-def main() -> int:
-    parser = options(__doc__)
-    names = [kind.name for kind in SCENARIOS]
-    parser.add_argument("--only", action="append", choices=names, help="check only this agent")
-    parser.add_argument("--isolated", type=Path, metavar="DIR", help="internal: the folder to work in")
-    parser.add_argument("--user", type=int, metavar="ID", help="internal: the user outside the namespace")
-    given = parser.parse_args()
-    binaries = given.binaries.resolve()
-    if given.isolated:
-        ClaudeCode.user = given.user
-        return run_isolated(binaries, given.isolated, given.only or names)
-    if not node("the coding agents"):
-        return 2
-    if not isolation.is_possible():
-        print("skipped: this machine does not allow namespaces, and the agents must not run without them")
-        return 77
-    with tempfile.TemporaryDirectory(prefix="hook-") as folder:
-        root = Path(folder).resolve()
-        # The agents take 1 GB, so they are not copied.
-        (root / "node_modules").symlink_to(node_modules(HERE / "coding_agents"))
-        internal = ["--isolated", str(root), "--user", str(os.getuid())]
-        return subprocess.run([*isolation.UNSHARE, sys.executable, *sys.argv, *internal], check=False).returncode
-
-
 if __name__ == "__main__":
-    sys.exit(main())
+    sys.exit(isolation.main(__doc__, [kind.name for kind in SCENARIOS], run_isolated))

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Checks the short path from an MCP configuration with three reference servers to governed tools.
 
-The agent uses the official MCP SDK, and starts the entry that `init` wrote.
+The agent uses the official MCP SDK, and starts the entries that `init` wrote.
 Exit code 0: the check passed; 1: it failed.
 """
 
@@ -68,7 +68,7 @@ class Story(Check):
         self.run("controlplane", "init")
         expect(configuration.read_text() == original, "the client's file was changed without consent")
         self.run("controlplane", "init", "--yes")
-        backups = [it.read_text() for it in self.root.glob(".control-plane-private/*.backup")]
+        backups = [it.read_text() for it in self.root.parent.glob(".local/share/controlplane/**/*.backup")]
         expect(backups == [original], "the client's file has no backup")
         expect("// Three reference servers." in configuration.read_text(), "a comment was lost")
         text = self.file.read_text()
@@ -88,11 +88,17 @@ class Story(Check):
         self.up.send_signal(stop)
         self.processes.wait(self.up, WITHIN_S)
 
-    def connect(self) -> Agent:
+    def connect(self, server: str = "files") -> Agent:
         without_comments = re.sub(r"(?m)^ *//.*$", "", (self.root / ".mcp.json").read_text())
-        entry = json.loads(re.sub(r",(\s*})", r"\1", without_comments))["mcpServers"]["control-plane"]
+        entry = json.loads(re.sub(r",(\s*})", r"\1", without_comments))["mcpServers"][server]
         # The SDK passes only a few variables to a server.
         return Agent(self, "env", f"PATH={self.env['PATH']}", entry["command"], *entry["args"])
+
+    def call_once(self, server: str, tool: str, **arguments: Any) -> None:
+        agent = self.connect(server)
+        result = agent.call(tool, **arguments)
+        agent.close()
+        expect(not result["isError"], f"`{tool}` failed", str(result))
 
     def until(self, condition: Callable[[], Any], what: str) -> Any:
         deadline = time.monotonic() + WITHIN_S
@@ -126,12 +132,12 @@ class Story(Check):
         self.until(lambda: self.log.read_text().count(message) > before, f"`up` did not print `{message}`")
 
     def writes(self, path: str) -> None:
-        result = self.agent.call("files__write_file", path=path, content="text")
+        result = self.agent.call("write_file", path=path, content="text")
         expect(not result["isError"] and (self.root / "data" / path).exists(), f"`{path}` was not written", str(result))
 
     def start_late(self) -> None:
         self.agent = self.connect()
-        early = self.agent.call("files__write_file", path="drafts/early.md", content="text")
+        early = self.agent.call("write_file", path="drafts/early.md", content="text")
         expect(early["isError"] and "controlplane up" in early["text"], "an early call has no clear error", str(early))
         self.launch()
 
@@ -139,20 +145,18 @@ class Story(Check):
         data = self.root / "data"
         self.writes(f"drafts/relative-{self.starts}.md")
         self.writes(str(data / f"drafts/absolute-{self.starts}.md"))
-        moved = self.agent.call("files__move_file", source="drafts/.keep", destination="moved")
+        moved = self.agent.call("move_file", source="drafts/.keep", destination="moved")
         expect(moved["isError"] and "rule 3" in moved["text"], "the move was not denied by its rule", str(moved))
         final = data / f"final-{self.starts}.md"
-        self.agent.ask("files__write_file", path=f"drafts/../{final.name}", content="text")
+        self.agent.ask("write_file", path=f"drafts/../{final.name}", content="text")
         execution = self.pending()
         expect("--as ann" in self.fails("approve", execution, "--yes"), "the team's member was not suggested")
         expect(not final.exists(), "the file was written without approval")
         self.run("controlplane", "--as", "ann", "approve", execution, "--yes")
         expect(not self.agent.answer()["isError"] and final.exists(), "the approved file was not written")
-        reads: dict[str, dict[str, str]] = {"memory__read_graph": {}, "everything__echo": {"message": "hello"}}
-        for tool, arguments in reads.items():
-            result = self.agent.call(tool, **arguments)
-            expect(not result["isError"], f"`{tool}` failed", str(result))
-        self.agent.call("memory__create_entities", entities=[{"name": "a", "entityType": "b", "observations": []}])
+        self.call_once("memory", "read_graph")
+        self.call_once("everything", "echo", message="hello")
+        self.call_once("memory", "create_entities", entities=[{"name": "a", "entityType": "b", "observations": []}])
         expect((data / "memory.jsonl").exists(), "a path in a variable does not start at the project")
         parts = (f"{final.name}  Done, approved by ann", "Done automatically", "Denied by rule")
         command = ("controlplane", "log", "--since", "yesterday")
@@ -167,7 +171,7 @@ class Story(Check):
 
         self.edit("./data/drafts", "./data", "apply this edit?")
         self.pending()
-        self.agent.ask("files__write_file", path="unconfirmed.md", content="text")
+        self.agent.ask("write_file", path="unconfirmed.md", content="text")
         self.until(lambda: self.command("status")["approvals"]["total"] == 2, "an unconfirmed rule took effect")
         os.write(self.terminal, b"y\n")
         self.until(lambda: self.command("status")["project"]["state"] == "applied", "the answer had no effect")
@@ -185,7 +189,7 @@ class Story(Check):
             self.until(lambda: self.command("status")["project"]["state"] == "applied", "the edit was not applied")
             if new == marks:
                 self.writes("drafts/marked.md")
-        self.agent.ask("files__write_file", path="drafts/content.md", content="injected")
+        self.agent.ask("write_file", path="drafts/content.md", content="injected")
         self.run("controlplane", "reject", self.pending(), "--reason", "unknown source", "--yes")
         expect(self.agent.answer()["isError"], "a rule about the path vouched for another argument")
         self.edit("/path: path, /content: id", "/path: path", "apply this edit?")
@@ -198,7 +202,7 @@ class Story(Check):
         self.edit("teams:\n", "  - allow: files/create_directory\nteams:\n", "the edit is applied")
         for name in ("Controlplane.yaml", "controlplane.lock", ".mcp.json", ".control-plane/keys",
                      ".claude/settings.json", ".codex/config.toml"):  # fmt: skip
-            self.agent.ask("files__create_directory", path=f"../{name}")
+            self.agent.ask("create_directory", path=f"../{name}")
             execution = self.pending()
             [request] = self.command("approvals", "--execution", execution)["items"]
             expect(request["riskTier"] == "high", f"a write to `{name}` is not high risk", str(request))
@@ -207,7 +211,7 @@ class Story(Check):
 
     def follow_no_link(self) -> None:
         (self.root / "data/drafts/link").symlink_to("..")
-        result = self.agent.call("files__write_file", path="drafts/link/escaped.md", content="text")
+        result = self.agent.call("write_file", path="drafts/link/escaped.md", content="text")
         is_stopped = "out of `./data/drafts`" in result["text"] and not (self.root / "data/escaped.md").exists()
         expect(is_stopped, "a link carried a write out of its folder", str(result))
         (self.root / "data/drafts/link").unlink()
@@ -226,7 +230,7 @@ class Story(Check):
         self.stop(signal.SIGKILL)
         self.launch()
         self.processes.until(self.up, self.log, "apply this edit?")
-        expect(not self.agent.call("memory__read_graph")["isError"], "the confirmed server is not served")
+        self.call_once("memory", "read_graph")
         request = self.pending()
         self.until(lambda: self.command("status")["approvals"]["total"] == 1, "the earlier request is still pending")
         self.run("controlplane", "reject", request, "--reason", "not mine", "--yes")

@@ -220,6 +220,8 @@ def end_to_end() -> list[Check]:
         check("slack", f"{CHECK}/slack_approvals.py", "*/check/slack/*", "*/check/tools.py", "services/notifier/src/*",
               "services/intake/src/slack*"),
         check("hook", f"{CHECK}/hook.py", "*/check/coding_agents/*", "*/check/tools.py", *hook),
+        check("desktop", f"{CHECK}/desktop_clients.py", "*/check/desktop/*", "*/check/coding_agents/*",
+              "shared/runtime/desktop/*", "shared/tools/project/src/clients*", "*/commands/project/init*", *hook),
         check("recordings", "python3 -m unittest discover --start-directory shared/tools/bench/recordings",
               "shared/tools/bench/recordings*", "*/check/tools.py", *hook, "shared/core/shell/*"),
         check("http-api", f"{CHECK}/tools.py", *agents),

@@ -19,7 +19,7 @@ use super::{
     delivery::{self, Remainder},
     event::{Outcome, ToolCall},
     gate::Gate,
-    offline,
+    governed, offline,
     outbox::Message,
     paths, plane,
     session::{OpenPrompt, RunningCall, SessionTask},
@@ -53,9 +53,16 @@ impl<'a> Authorization<'a> {
         call: &'a ToolCall,
         commands: Option<String>,
     ) -> Result<Self, Failure> {
+        let name =
+            governed::recorded_name(gate.event.program, &call.tool, &gate.project, gate.global);
+        let renamed = name.map(|tool| ToolCall {
+            id: call.id.clone(),
+            tool,
+            input: call.input.clone(),
+        });
         let mapping = Mapping {
             event: gate.event,
-            call,
+            call: renamed.as_ref().unwrap_or(call),
             project: &gate.project,
             home: gate.global.home(),
         };

@@ -6,13 +6,16 @@ use std::path::{Path, PathBuf};
 use contracts::{facts::value_digest, step_error::StepError};
 use serde_json::{Value, json};
 
-use super::Program;
+use super::{Program, transcript};
 
 /// How the error of a shell command that ran to its end begins in Claude Code.
 const EXIT_CODE_PREFIXES: [&str; 2] = ["Exit code ", "Command exited with non-zero status code "];
 
 /// The permission modes in which Claude Code shows a hook's prompt. In the others, some versions accept it silently.
 const PROMPTING_MODES: [&str; 4] = ["default", "manual", "acceptEdits", "plan"];
+
+/// The first version of Claude Code whose auto mode also shows it.
+const AUTO_MODE_PROMPTS: semver::Version = semver::Version::new(2, 1, 211);
 
 /// Gemini CLI appends the files that a prompt mentions after this line. They are not the user's words.
 const GEMINI_ATTACHMENTS: &str = "--- Content from referenced files ---";
@@ -108,17 +111,21 @@ pub fn parse(program: Program, payload: &Value) -> Result<Event, String> {
     }
     let session_id = payload.required(&["conversation_id", "sessionId", "session_id"])?;
     let mode = payload.text(&["permission_mode"]);
+    let transcript = payload.text(&["transcript_path"]).map(PathBuf::from);
+    let shows_prompts = |mode: &str| {
+        let version = || transcript::claude_version(transcript.as_deref()?);
+        PROMPTING_MODES.contains(&mode) || (mode == "auto" && version() >= Some(AUTO_MODE_PROMPTS))
+    };
     Ok(Event {
         program,
         session_id: session_id.to_owned(),
         root: workspace.unwrap_or(cwd).into(),
         cwd: cwd.into(),
-        transcript: payload.text(&["transcript_path"]).map(PathBuf::from),
         turn: payload.text(&["prompt_id"]).map(str::to_owned),
         is_subagent: payload.is_subagent(),
         // Codex and Cursor ignore `ask`. Gemini CLI and Copilot do not report whether anyone would see the prompt.
-        enforces_prompts: program == Program::ClaudeCode
-            && mode.is_some_and(|it| PROMPTING_MODES.contains(&it)),
+        enforces_prompts: program == Program::ClaudeCode && mode.is_some_and(shows_prompts),
+        transcript,
         kind: payload.kind()?,
     })
 }

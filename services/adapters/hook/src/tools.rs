@@ -8,7 +8,7 @@ use terminal::screen::shell_quote;
 use super::{
     Program,
     event::{Event, ToolCall},
-    patch,
+    governed, patch,
     paths::{self, real_path},
     transcript,
 };
@@ -313,7 +313,7 @@ fn action(name: &'static str, inputs: Value) -> Action {
 fn has_other_commands(tool: &str) -> bool {
     is_powershell(tool)
         || ["SlashCommand", "Skill"].contains(&tool)
-        || tool.starts_with("mcp__control-plane__")
+        || tool.starts_with(governed::PREFIX)
 }
 
 fn is_powershell(name: &str) -> bool {

@@ -45,6 +45,12 @@ pub fn codex_reports_directory(transcript: &Path) -> bool {
     version().is_some_and(|it| it >= CODEX_WITH_DIRECTORY)
 }
 
+/// Returns the version of Claude Code that wrote the newest entry. A session can be resumed with another version.
+pub fn claude_version(transcript: &Path) -> Option<semver::Version> {
+    let tail = read_tail(transcript)?;
+    newest(&tail, "\"version\"").find_map(|it| semver::Version::parse(text(&it, "/version")?).ok())
+}
+
 /// Returns whether Claude Code had permission to run a call, if its transcript shows that. An error alone does not,
 /// because a declined call and one that was interrupted while it ran have the same error.
 pub fn was_permitted(transcript: &Path, call_id: &str) -> Option<bool> {

@@ -224,7 +224,9 @@ impl AgentServer {
     ) -> Result<Option<String>, ErrorData> {
         let mut all = INSTRUCTIONS.to_owned();
         let Ok(request) = self.request(context) else {
-            return Ok(Some(all));
+            let has_one_skill =
+                matches!(&self.transport, Transport::Stdio(_, view) if view.skill.is_some());
+            return Ok((!has_one_skill).then_some(all));
         };
         self.check_skill(&request).await?;
         let selection = Selection::offered(request.view.skill.clone()).imported();

@@ -29,6 +29,9 @@ pub const CREDENTIALS: &str = "credentials.json";
 
 pub const PROJECT_FILE: &str = "controlplane.yaml";
 
+/// The directory for secrets and backups next to the project file. Git ignores it.
+pub const PRIVATE_DIRECTORY: &str = ".control-plane-private";
+
 /// The identity that `controlplane mcp` uses by default.
 pub const DESKTOP_AGENT: &str = "desktop-agent";
 
@@ -39,6 +42,21 @@ pub const AGENT_HOST: &str = "agent-host";
 /// counts, so that commands meant for it never reach another control plane.
 pub fn has_local_control_plane() -> bool {
     Path::new(DEFAULT_FILE).parent().is_some_and(Path::is_dir)
+}
+
+/// Returns the context file of the project that contains the current directory, unless it is that directory itself.
+pub fn enclosing_project_context() -> Option<PathBuf> {
+    use std::os::unix::fs::MetadataExt as _;
+    let current = std::env::current_dir().ok()?;
+    let root = current
+        .ancestors()
+        .find(|it| it.join(PROJECT_FILE).is_file())?;
+    // Anyone can create these files in a shared directory, such as `/tmp`.
+    let owner = |path: &Path| path.symlink_metadata().ok().map(|it| it.uid());
+    let file = root.join(DEFAULT_FILE);
+    let mut paths = [root.join(PROJECT_FILE), file.with_file_name("")].into_iter();
+    let is_foreign = paths.any(|it| owner(&it).is_some_and(|it| Some(it) != owner(&current)));
+    (root != current && !is_foreign).then_some(file)
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize)]

@@ -10,7 +10,8 @@ use clap::{Args, builder::FalseyValueParser};
 use client::{
     api::{Api, ApiTransport},
     context::{
-        Context, DEFAULT_FILE, HOOK_FILE, Identity, WorkspaceCredentials, has_local_control_plane,
+        Context, DEFAULT_FILE, HOOK_FILE, Identity, WorkspaceCredentials,
+        enclosing_project_context, has_local_control_plane,
         store::{ContextStore, ENROLLED, is_valid_name},
     },
     failure::Failure,
@@ -29,7 +30,7 @@ pub struct GlobalArgs {
     #[arg(long, global = true, help_heading = COMMON_HEADING)]
     json: bool,
     /// Context to use: a file written by `up`, or a name saved by `login` [default: `.control-plane/context.json`
-    /// if that directory exists, otherwise the most recently selected context]
+    /// if that directory exists, otherwise the most recently selected context, or that of the enclosing project]
     #[arg(
         long,
         global = true,
@@ -177,6 +178,10 @@ impl GlobalArgs {
                 file.read_link().unwrap_or(file)
             }
             Some(named) if named.exists() && !named.is_dir() => named.clone(),
+            // A client may start the entry that `init` wrote in any folder of the project.
+            Some(named) if *named == default_file && !has_local_control_plane() => {
+                enclosing_project_context().unwrap_or(default_file)
+            }
             Some(named) => {
                 let name = named.to_str().filter(|name| is_valid_name(name));
                 let store = self.context_store().ok();
@@ -184,8 +189,15 @@ impl GlobalArgs {
                 file.unwrap_or_else(|| named.clone())
             }
             None if has_local_control_plane() => default_file,
-            None => self.selected_file().unwrap_or(default_file),
+            None => self.implied_file().unwrap_or(default_file),
         }
+    }
+
+    /// Returns the context for a directory that has no control plane of its own.
+    fn implied_file(&self) -> Option<PathBuf> {
+        let has_started = |file: &PathBuf| file.with_file_name("").is_dir();
+        self.selected_file()
+            .or_else(|| enclosing_project_context().filter(has_started))
     }
 
     fn selected_file(&self) -> Option<PathBuf> {
@@ -282,7 +294,7 @@ impl GlobalArgs {
         let default_file = Path::new(DEFAULT_FILE);
         let is_default = context == default_file
             || default_file.canonicalize().is_ok_and(|it| it == context)
-            || (!has_local_control_plane() && self.selected_file().is_some_and(|it| it == context));
+            || (!has_local_control_plane() && self.implied_file().is_some_and(|it| it == context));
         if is_default {
             return program;
         }

@@ -47,6 +47,18 @@ class Agent(ABC):
     def turn_hooks_off(self) -> None:
         """Does what a user can to run without hooks. Managed settings must override it."""
 
+    def add_server(self, name: str, server: Json, denied: str) -> Path:
+        """Adds an MCP server to the project, without one of its tools. Returns the file with its entry."""
+        raise NotImplementedError
+
+    def call_server(self, server: str, tool: str) -> str:
+        return self.call(f"mcp__{server}__{tool}", {})
+
+    def save_in_project(self, path: str, text: str) -> Path:
+        (self.project / path).parent.mkdir(exist_ok=True)
+        (self.project / path).write_text(text)
+        return self.project / path
+
     def save(self, path: str, text: str) -> None:
         (self.home / path).parent.mkdir(parents=True, exist_ok=True)
         (self.home / path).write_text(text)
@@ -54,9 +66,9 @@ class Agent(ABC):
     def start(self) -> None:
         self.process = self.processes.start(self.command(), self.log, cwd=self.project, env=self.env)
 
-    def call(self, tool: str, arguments: Json | str) -> str:
+    def call(self, tool: str, arguments: Json | str, namespace: str | None = None) -> str:
         """Has the model make a call, and returns the result that it receives."""
-        self.model.calls.put(Call(tool, arguments))
+        self.model.calls.put(Call(tool, arguments, namespace))
         try:
             return self.model.results.get(timeout=WITHIN_S)
         except queue.Empty:
@@ -105,6 +117,19 @@ wire_api = "responses"
     def shell(self, command: str) -> str:
         return self.call(self.shell_tool, {"cmd": command})
 
+    def add_server(self, name: str, server: Json, denied: str) -> Path:
+        trust = f'[projects."{self.project}"]\ntrust_level = "trusted"\n'
+        self.save(".codex/config.toml", self.CONFIG.format(url=self.model.url) + trust)
+        # Without `required`, the first turn can start before the server.
+        fields = {"command": server["command"], "args": server["args"], "disabled_tools": [denied], "required": True}
+        lines = []
+        for table, values in ((name, fields), (f"{name}.env", server["env"])):
+            lines += [f"[mcp_servers.{table}]", *(f"{key} = {json.dumps(it)}" for key, it in values.items()), ""]
+        return self.save_in_project(".codex/config.toml", "\n".join(lines))
+
+    def call_server(self, server: str, tool: str) -> str:
+        return self.call(tool, {}, f"mcp__{server.replace('-', '_')}")
+
     @staticmethod
     def patch(path: str) -> str:
         return f"*** Begin Patch\n*** Add File: {path}\n+hello\n*** End Patch"
@@ -142,6 +167,13 @@ class Gemini(Agent):
 
     def write(self, path: str) -> str:
         return self.call("write_file", {"file_path": path, "content": "hello\n"})
+
+    def add_server(self, name: str, server: Json, denied: str) -> Path:
+        settings = {"mcpServers": {name: server | {"excludeTools": [denied]}}}
+        return self.save_in_project(".gemini/settings.json", json.dumps(settings, indent=2))
+
+    def call_server(self, server: str, tool: str) -> str:
+        return self.call(f"mcp_{server}_{tool}", {})
 
 
 class Copilot(Agent):
@@ -233,3 +265,8 @@ class ClaudeCode(Agent):
 
     def write(self, path: str) -> str:
         return self.call("Write", {"file_path": str(self.project / path), "content": "hello\n"})
+
+    def add_server(self, name: str, server: Json, denied: str) -> Path:
+        permissions = {"allow": [f"mcp__{name}"], "deny": [f"mcp__{name}__{denied}"]}
+        self.save(".claude/settings.json", json.dumps({"permissions": permissions, "enabledMcpjsonServers": [name]}))
+        return self.save_in_project(".mcp.json", json.dumps({"mcpServers": {name: server}}, indent=2))

@@ -18,6 +18,8 @@ class Call:
     tool: str
     # A string is the input of a free-form tool.
     arguments: Json | str
+    # Codex groups the tools of an MCP server.
+    namespace: str | None = None
     id: str = field(default_factory=lambda: f"call_{uuid.uuid4().hex}")
 
 
@@ -30,6 +32,7 @@ class Model(ThreadingHTTPServer):
         self.calls: queue.Queue[Call | None] = queue.Queue()
         self.results: queue.Queue[str] = queue.Queue()
         self.is_waiting = False
+        self.first_request = ""
         threading.Thread(target=self.serve_forever, daemon=True).start()
 
     def next_call(self, request: Json, history: str) -> Call | None:
@@ -38,6 +41,8 @@ class Model(ThreadingHTTPServer):
             return None
         if self.is_waiting:
             self.results.put(json.dumps(list(tool_results(request[history]))[-1:], ensure_ascii=False))
+        else:
+            self.first_request = json.dumps(request)
         call = self.calls.get()
         self.is_waiting = call is not None
         return call
@@ -89,6 +94,7 @@ def openai(call: Call | None) -> list[Json]:
         item = {"type": "custom_tool_call", "call_id": call.id, "name": call.tool, "input": call.arguments}
     else:
         item = {"type": "function_call", "call_id": call.id, "name": call.tool, "arguments": json.dumps(call.arguments)}
+        item |= {"namespace": call.namespace} if call.namespace else {}
     response = {"id": uuid.uuid4().hex}
     return [
         {"type": "response.created", "response": response},

@@ -1,131 +1,365 @@
-//! Creates a project file from the MCP servers that a client is configured with.
+//! Merges the MCP servers that clients are configured with into a project file. Each keeps its entry and its name in the
+//! client, so that the client's own permissions keep their meaning.
 //!
-//! * [`configuration`]: finds, reads and edits a client's file
-//! * `conversion`: from a client's entry to a tool
+//! * `conversion`: from a client's entry to a tool; `secrets`: recognizes the values that git must not get
+//! * `template`: the text of a new project file
+//! * [`originals`]: the entries as they were before `init`
 
-pub mod configuration;
 pub(crate) mod conversion;
+pub mod originals;
+mod secrets;
+mod template;
 
 use std::{
     collections::BTreeMap,
-    fmt::Write as _,
+    fs,
     path::{Path, PathBuf},
 };
 
+use client::{context::DEFAULT_FILE, failure::Failure};
 use contracts::ids::SkillKey;
-use serde_json::Value;
-
-use self::{configuration::Configuration, conversion::Converter};
-use crate::{
-    file::{CommandLine, ProjectFile, Tool},
-    tools::is_filesystem_server,
+use desktop::{
+    clients::Client,
+    configuration::{Configuration, Site, Unreadable},
+    launch::Launch,
+    server::{Endpoint, Server},
 };
 
-/// A new project file, and what must be written beside it.
-#[derive(Debug, Default)]
-pub struct Draft {
-    pub tools: BTreeMap<SkillKey, Tool>,
-    /// The secrets that the client's file contains as plain text, by their new path relative to the project.
-    pub secrets: BTreeMap<PathBuf, String>,
-    /// For each configuration, the names of the servers that the file takes over.
-    pub converted: Vec<Vec<String>>,
-    pub notes: Vec<String>,
+use self::conversion::Converter;
+pub use self::template::new_file;
+use crate::{
+    file::{CommandLine, Tool},
+    source::Source,
+};
+
+pub type Tools = BTreeMap<SkillKey, Tool>;
+
+/// The tool and the value of each secret, by its path.
+type Secrets = BTreeMap<PathBuf, (SkillKey, String)>;
+
+/// The clients' files, as `init` considers them.
+pub struct Found {
+    pub configurations: Vec<Configuration>,
+    pub unreadable: Vec<Unreadable>,
+    /// Whether to take over the servers that the user's other projects also use.
+    pub adopts_user_wide: bool,
 }
 
-impl Draft {
-    /// `root` is the absolute directory of the new file.
-    pub fn of(configurations: &[Configuration], root: &Path) -> Self {
-        let mut draft = Self::default();
-        let mut seen: Vec<Value> = Vec::new();
-        for configuration in configurations {
-            let mut converted = Vec::new();
-            for (name, server) in configuration.servers() {
-                if seen.contains(&server) {
-                    converted.push(name);
-                    continue;
-                }
-                match draft.add(&name, &server, root) {
-                    Ok(()) => {
-                        converted.push(name);
-                        seen.push(server);
-                    }
-                    Err(cause) => draft.notes.push(format!(
-                        "`{name}` stays in the client, and is not governed: {cause}"
-                    )),
-                }
-            }
-            draft.converted.push(converted);
+impl Found {
+    /// Finds all files. The user's own servers are taken over only by a project that lists none.
+    pub fn at(site: Site<'_>) -> Self {
+        let (configurations, unreadable) = site.find(&Client::ALL);
+        let has_own = configurations
+            .iter()
+            .any(|it| it.is_in_project && it.has_list);
+        Self {
+            adopts_user_wide: !has_own && !unreadable.iter().any(|it| it.is_in_project),
+            configurations,
+            unreadable,
         }
-        draft
     }
 
-    fn add(&mut self, name: &str, server: &Value, root: &Path) -> Result<(), String> {
-        let derived = bridge::proposal::derive_key(name).map_err(|error| error.to_string())?;
-        let numbered = (2..=self.tools.len() + 2)
-            .filter_map(|number| format!("{derived}-{number}").parse().ok());
-        let mut keys = [derived.clone()].into_iter().chain(numbered);
+    pub fn only(configuration: Configuration) -> Self {
+        Self {
+            configurations: vec![configuration],
+            unreadable: Vec::new(),
+            adopts_user_wide: true,
+        }
+    }
+}
+
+/// What becomes of a server that a client starts or reaches itself.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Outcome {
+    /// Its entry can point at this tool.
+    Adopted(SkillKey),
+    Disabled,
+    UserWide,
+    /// It stays in the client, for this reason.
+    Unsupported(String),
+    /// Its entry points at this tool, which the project file does not have.
+    Dangling(SkillKey),
+}
+
+#[derive(Debug, Clone)]
+pub struct Item<'a> {
+    pub configuration: &'a Configuration,
+    pub server: &'a Server,
+    pub outcome: Outcome,
+}
+
+impl Item<'_> {
+    pub const fn tool(&self) -> Option<&SkillKey> {
+        match &self.outcome {
+            Outcome::Adopted(key) => Some(key),
+            Outcome::Disabled
+            | Outcome::UserWide
+            | Outcome::Unsupported(_)
+            | Outcome::Dangling(_) => None,
+        }
+    }
+}
+
+/// The changes that govern the clients' servers.
+#[derive(Debug, Clone, Default)]
+pub struct Adoption<'a> {
+    pub items: Vec<Item<'a>>,
+    /// The tools that the project file lacks.
+    pub tools: Tools,
+    secrets: Secrets,
+    /// What the user must know about each new tool.
+    pub notes: BTreeMap<SkillKey, Vec<String>>,
+}
+
+/// A tool with the files that it refers to.
+struct Candidate {
+    tool: Tool,
+    secrets: BTreeMap<PathBuf, String>,
+    notes: Vec<String>,
+}
+
+impl<'a> Adoption<'a> {
+    /// `existing` has the tools of the project file in `root`.
+    pub fn of(found: &'a Found, existing: &Tools, root: &Path) -> Self {
+        let mut adoption = Self::default();
+        for configuration in &found.configurations {
+            for server in &configuration.servers {
+                let outcome = if server.is_control_plane() {
+                    let own = server.endpoint().filter(|it| serves(it, root));
+                    match own.and_then(|it| it.skill) {
+                        Some(key) if !existing.contains_key(&key) => Outcome::Dangling(key),
+                        Some(_) | None => continue,
+                    }
+                } else if server.is_disabled {
+                    Outcome::Disabled
+                } else if server.is_user_wide && !found.adopts_user_wide {
+                    Outcome::UserWide
+                } else {
+                    require_unmerged(server, found)
+                        .and_then(|()| adoption.adopt(configuration, server, existing, root))
+                        .map_or_else(Outcome::Unsupported, Outcome::Adopted)
+                };
+                adoption.items.push(Item {
+                    configuration,
+                    server,
+                    outcome,
+                });
+            }
+        }
+        adoption
+    }
+
+    /// Returns the changes that some of the items need.
+    #[must_use]
+    pub fn limited_to(&self, is_wanted: impl Fn(&Item<'_>) -> bool) -> Self {
+        let mut limited = self.clone();
+        limited.items.retain(is_wanted);
+        let is_used = |key: &SkillKey| limited.items.iter().any(|it| it.tool() == Some(key));
+        limited.tools.retain(|key, _| is_used(key));
+        limited.notes.retain(|key, _| is_used(key));
+        limited.secrets.retain(|_, it| is_used(&it.0));
+        limited
+    }
+
+    /// Returns the secrets that the clients' files contain as plain text, by their new path relative to the project.
+    pub fn secrets(&self) -> BTreeMap<PathBuf, String> {
+        let secrets = self.secrets.iter();
+        secrets
+            .map(|(file, it)| (file.clone(), it.1.clone()))
+            .collect()
+    }
+
+    fn add_secrets(
+        &mut self,
+        key: &SkillKey,
+        secrets: impl IntoIterator<Item = (PathBuf, String)>,
+    ) {
+        for (file, value) in secrets {
+            self.secrets.insert(file, (key.clone(), value));
+        }
+    }
+
+    /// Returns the tool that is this server, which is added if there is none.
+    fn adopt(
+        &mut self,
+        configuration: &Configuration,
+        server: &Server,
+        existing: &Tools,
+        root: &Path,
+    ) -> Result<SkillKey, String> {
+        let launch = Launch::of(server, &configuration.path)?;
+        let derived =
+            bridge::proposal::derive_key(&server.name).map_err(|error| error.to_string())?;
+        let known = existing.iter().chain(&self.tools);
+        let mut known: Vec<_> = known.collect();
+        known.sort_by_key(|it| *it.0 != derived);
+        for (key, tool) in known {
+            let candidate = Candidate::of(&launch, key, root)?;
+            if candidate.difference(tool, &self.secrets, root).is_none() {
+                let key = key.clone();
+                let is_missing = |it: &(PathBuf, String)| !root.join(&it.0).exists();
+                self.add_secrets(&key, candidate.secrets.into_iter().filter(is_missing));
+                return Ok(key);
+            }
+        }
+        // Using that tool would change the server or its account, and a second tool would escape the rules for the first.
+        if let Some(tool) = existing.get(&derived) {
+            let candidate = Candidate::of(&launch, &derived, root)?;
+            let field = candidate
+                .difference(tool, &self.secrets, root)
+                .unwrap_or_default();
+            return Err(format!(
+                "the tool `{derived}` in the project file has {field}: make them equal, or rename the server"
+            ));
+        }
+        let numbered = (2..).map_while(|number| format!("{derived}-{number}").parse().ok());
         let is_free = |it: &SkillKey| {
-            !self.tools.contains_key(it) && !skills::entry_point::is_reserved(it.as_str())
+            !self.tools.contains_key(it)
+                && !existing.contains_key(it)
+                && !skills::entry_point::is_reserved(it.as_str())
         };
+        let tries = existing.len() + self.tools.len() + 2;
+        let mut keys = [derived.clone()].into_iter().chain(numbered).take(tries);
         let key = keys.find(is_free).ok_or("its name is taken")?;
+        let candidate = Candidate::of(&launch, &key, root)?;
+        if let Some(file) = candidate.conflicting_secret(&self.secrets, root) {
+            return Err(format!(
+                "`{}` has another secret: delete that file if it is no longer used",
+                file.display()
+            ));
+        }
+        self.add_secrets(&key, candidate.secrets);
+        self.notes.insert(key.clone(), candidate.notes);
+        self.tools.insert(key.clone(), candidate.tool);
+        Ok(key)
+    }
+}
+
+impl Candidate {
+    fn of(launch: &Launch, key: &SkillKey, root: &Path) -> Result<Self, String> {
         let mut converter = Converter {
-            key: &key,
+            key,
             root,
             secrets: BTreeMap::new(),
             notes: Vec::new(),
         };
-        let tool = converter.tool(server)?;
-        self.secrets.extend(converter.secrets);
-        self.notes.extend(converter.notes);
-        self.tools.insert(key, tool);
-        Ok(())
+        Ok(Self {
+            tool: converter.tool(launch)?,
+            secrets: converter.secrets,
+            notes: converter.notes,
+        })
     }
 
-    /// Limits the servers that are taken over to those that an existing file has.
-    pub fn keep_only(&mut self, file: &ProjectFile) {
-        for names in &mut self.converted {
-            names.retain(|it| {
-                bridge::proposal::derive_key(it).is_ok_and(|key| file.tools.contains_key(&key))
-            });
+    /// Describes the first setting in which a tool is another server. `pending` has the secrets that are not written yet.
+    fn difference(&self, other: &Tool, pending: &Secrets, root: &Path) -> Option<&'static str> {
+        let words = |tool: &Tool| tool.command.as_ref().and_then(CommandLine::words);
+        let table = |values: &BTreeMap<String, crate::file::Text>| -> Vec<_> {
+            values
+                .iter()
+                .map(|(name, it)| (name.clone(), it.to_string()))
+                .collect()
+        };
+        let own = &self.tool;
+        let differences = [
+            ("another `command`", words(own) != words(other)),
+            (
+                "another `url`",
+                own.url != other.url || other.openapi.is_some() || !other.query.is_empty(),
+            ),
+            ("another `directory`", own.directory != other.directory),
+            ("another `env`", table(&own.env) != table(&other.env)),
+            (
+                "other `headers`",
+                table(&own.headers) != table(&other.headers),
+            ),
+            (
+                "another secret",
+                self.conflicting_secret(pending, root).is_some(),
+            ),
+        ];
+        differences.into_iter().find(|it| it.1).map(|it| it.0)
+    }
+
+    fn conflicting_secret(&self, pending: &Secrets, root: &Path) -> Option<&Path> {
+        let differs = |(file, value): &(&PathBuf, &String)| {
+            let stored = pending.get(*file).map(|it| it.1.clone());
+            let stored = stored.or_else(|| fs::read_to_string(root.join(file)).ok());
+            stored.is_some_and(|it| it.trim() != value.trim())
+        };
+        self.secrets.iter().find(differs).map(|it| it.0.as_path())
+    }
+}
+
+/// Returns whether an entry leads to the control plane of the project in `root`.
+pub fn serves(endpoint: &Endpoint, root: &Path) -> bool {
+    endpoint.context_file(root) == root.join(DEFAULT_FILE)
+}
+
+fn require_unmerged(server: &Server, found: &Found) -> Result<(), String> {
+    let has_part = |configuration: &&Configuration| {
+        let is_part = |it: &Server| it.name == server.name && !std::ptr::eq(it, server);
+        configuration.client == server.client && configuration.servers.iter().any(is_part)
+    };
+    match found.configurations.iter().find(has_part) {
+        Some(other) if server.client.merges_entries() => Err(format!(
+            "the client merges it with the entry in `{}`: remove one of them",
+            other.path.display()
+        )),
+        Some(_) | None => Ok(()),
+    }
+}
+
+/// Returns a path as a user would type it in the project.
+pub fn shown(path: &Path, site: Site<'_>) -> String {
+    let in_home = site
+        .directories
+        .and_then(|it| path.strip_prefix(&it.home).ok());
+    match (path.strip_prefix(site.root), in_home) {
+        (Ok(inner), _) => inner.display().to_string(),
+        (_, Some(inner)) => format!("~/{}", inner.display()),
+        (Err(_), None) => path.display().to_string(),
+    }
+}
+
+/// Describes the servers that no rule applies to. Those with the same file and cause share a line.
+pub fn describe<'a>(items: impl IntoIterator<Item = &'a Item<'a>>, site: Site<'_>) -> Vec<String> {
+    let mut groups: Vec<(String, String, Vec<String>)> = Vec::new();
+    for item in items {
+        let file = shown(&item.configuration.path, site);
+        let cause = match &item.outcome {
+            Outcome::Adopted(_) => "run `controlplane init --yes`".to_owned(),
+            Outcome::Disabled => {
+                "it is disabled; after enabling it, run `controlplane init`".to_owned()
+            }
+            Outcome::UserWide => format!(
+                "all your projects use this file; to apply this project's rules in all of them, run `controlplane init {}`",
+                shlex::try_quote(&item.configuration.path.to_string_lossy()).unwrap_or_default()
+            ),
+            Outcome::Unsupported(cause) => cause.clone(),
+            Outcome::Dangling(key) => format!(
+                "it has no tools, because the project file lacks `{key}`: add that, or remove the entry"
+            ),
+        };
+        let name = format!("`{}`", item.server.name);
+        match groups.iter_mut().find(|it| it.0 == file && it.1 == cause) {
+            Some(group) => group.2.push(name),
+            None => groups.push((file, cause, vec![name])),
         }
     }
+    let line = |(file, cause, names): (String, String, Vec<String>)| {
+        format!("{} in {file}: {cause}", names.join(", "))
+    };
+    groups.into_iter().map(line).collect()
+}
 
-    pub fn text(&self) -> anyhow::Result<String> {
-        let mut text = if self.tools.is_empty() {
-            "tools:\n  # files: { command: npx -y @modelcontextprotocol/server-filesystem ./data }\n".to_owned()
-        } else {
-            yaml_serde::to_string(&BTreeMap::from([("tools", &self.tools)]))?
-        };
-        let files = self.tools.iter().find_map(|(name, tool)| {
-            let Some(CommandLine::Line(line)) = &tool.command else {
-                return None;
-            };
-            let mut words = line.split(' ').skip_while(|it| !is_filesystem_server(it));
-            Some((
-                name.as_str(),
-                words.nth(1).filter(|it| !it.contains(['\'', '{', ',']))?,
-            ))
-        });
-        let (name, directory) = files.unwrap_or(("files", "./data"));
-        write!(
-            text,
-            "
-# The first rule that matches a call decides. Without one, reads and harmless writes
-# run automatically, and other calls wait for approval. Paths start at this file.
-# `controlplane check` shows the result for each tool.
-rules:
-  # - allow: [{name}/write_file, {name}/edit_file, {name}/create_directory]
-  #   when: {{ path: {{ under: {directory}/drafts }} }}
-  #   limit: 20 per hour
-  # - deny: {name}/move_file
-  # - ask: \"*\"
-  #   only: writes
-  #   approvers: [editors]
-
-teams:
-  # editors: [ann, bob]
-"
-        )?;
-        Ok(text)
-    }
+/// Describes the enabled servers that the clients use without the control plane of a project file, and the files that
+/// cannot be checked.
+pub fn ungoverned(file: &Path, site: Site<'_>) -> Result<Vec<String>, Failure> {
+    let existing = Source::read(file)?.parse()?.0.tools;
+    let found = Found::at(site);
+    let adoption = Adoption::of(&found, &existing, site.root);
+    let items = adoption.items.iter();
+    let mut lines = describe(items.filter(|it| it.outcome != Outcome::Disabled), site);
+    lines.extend(found.unreadable.iter().map(|it| it.failure.chain()));
+    Ok(lines)
 }

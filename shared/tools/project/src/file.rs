@@ -157,6 +157,16 @@ pub enum CommandLine {
     Words(Vec<Text>),
 }
 
+impl CommandLine {
+    /// Returns `None` if a quote is not closed.
+    pub fn words(&self) -> Option<Vec<String>> {
+        match self {
+            Self::Line(line) => shlex::split(line),
+            Self::Words(words) => Some(words.iter().map(ToString::to_string).collect()),
+        }
+    }
+}
+
 /// Fields that replace those of an action in the manifest.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, rename_all = "camelCase", deny_unknown_fields)]

@@ -48,5 +48,4 @@ pub const LOCK_NAME: &str = "controlplane.lock";
 /// The agent that makes the calls of schedules that name no other. Nobody receives its token.
 pub const SCHEDULER: &str = "project-scheduler";
 
-/// The directory for secrets and backups next to the project file. Git ignores it.
-pub const PRIVATE_DIRECTORY: &str = ".control-plane-private";
+pub use client::context::PRIVATE_DIRECTORY;

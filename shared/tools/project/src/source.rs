@@ -1,5 +1,7 @@
 //! The text of a project file, and errors that name a line of it.
 
+mod addition;
+
 use std::{
     fmt,
     path::{Path, PathBuf},

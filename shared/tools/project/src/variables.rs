@@ -34,14 +34,14 @@ pub fn is_secret(name: &str, value: &str) -> bool {
 }
 
 /// A string up to the end of its first reference.
-struct Reference<'a> {
-    prefix: &'a str,
-    name: &'a str,
-    rest: &'a str,
+pub(crate) struct Reference<'a> {
+    pub prefix: &'a str,
+    pub name: &'a str,
+    pub rest: &'a str,
 }
 
 impl<'a> Reference<'a> {
-    fn find(text: &'a str) -> Option<Self> {
+    pub fn find(text: &'a str) -> Option<Self> {
         let (prefix, rest) = text.split_once("${")?;
         let (name, rest) = rest.split_once('}')?;
         Some(Self { prefix, name, rest })

@@ -7,6 +7,7 @@ use std::{
 };
 
 use client::failure::Failure;
+use desktop::directories::Directories;
 use terminal::session::GlobalArgs;
 
 use crate::Program;
@@ -16,14 +17,6 @@ use crate::Program;
 pub struct Environment {
     #[arg(long, hide = true, env = "PATH", hide_env = true)]
     search_path: Option<OsString>,
-    #[arg(long, hide = true, env = "CLAUDE_CONFIG_DIR", hide_env = true)]
-    claude_directory: Option<OsString>,
-    #[arg(long, hide = true, env = "CODEX_HOME", hide_env = true)]
-    codex_directory: Option<OsString>,
-    #[arg(long, hide = true, env = "GEMINI_CLI_HOME", hide_env = true)]
-    gemini_home: Option<OsString>,
-    #[arg(long, hide = true, env = "COPILOT_HOME", hide_env = true)]
-    copilot_directory: Option<OsString>,
     /// The directory that contains the machine-wide settings, for a machine image or a test.
     #[arg(long, hide = true, default_value = "/")]
     system_root: PathBuf,
@@ -42,18 +35,7 @@ impl Environment {
         let home = global.home().ok_or_else(|| {
             Failure::Usage("cannot determine the home directory: set `HOME`".to_owned())
         })?;
-        let or_default = |variable: Option<&OsString>, default: PathBuf| {
-            variable
-                .filter(|it| !it.is_empty())
-                .map_or(default, PathBuf::from)
-        };
-        let directory = match program {
-            Program::ClaudeCode => or_default(self.claude_directory.as_ref(), home.join(".claude")),
-            Program::Codex => or_default(self.codex_directory.as_ref(), home.join(".codex")),
-            Program::Cursor => home.join(".cursor"),
-            Program::Gemini => or_default(self.gemini_home.as_ref(), home.into()).join(".gemini"),
-            Program::Copilot => or_default(self.copilot_directory.as_ref(), home.join(".copilot")),
-        };
+        let directory = Directories::from_environment(home).of(program.client());
         let [linux, macos] = managed_files(program);
         let managed = if cfg!(target_os = "macos") {
             macos

@@ -1,15 +1,14 @@
 //! Reads an agent's settings, and changes only this hook's entries in them.
 
 use std::{
-    fs,
-    io::{self, Write as _},
-    os::unix::fs::OpenOptionsExt as _,
+    fs, io,
     path::{Path, PathBuf},
 };
 
 use anyhow::Context as _;
-use client::{failure::Failure, input::read_normalized, secrets::random_secret};
+use client::{failure::Failure, input::read_normalized};
 use contracts::canonical::parsing::text::decode_text;
+use desktop::files::write_atomically;
 use jsonc_parser::{
     ParseOptions,
     cst::{CstArray, CstInputValue, CstNode, CstObject, CstRootNode},
@@ -87,10 +86,10 @@ impl Edit {
                 return Ok(fs::remove_file(&self.path)?);
             }
             if self.path.exists() || self.path.is_symlink() {
-                return Ok(replace(&self.path.canonicalize()?, text)?);
+                return Ok(write_atomically(&self.path.canonicalize()?, text)?);
             }
             fs::create_dir_all(self.path.with_file_name(""))?;
-            Ok(replace(&self.path, text)?)
+            Ok(write_atomically(&self.path, text)?)
         })();
         saved.with_context(|| format!("cannot write `{}`", self.path.display()))
     }
@@ -223,26 +222,4 @@ fn read_existing(path: &Path) -> io::Result<Option<Vec<u8>>> {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
         bytes => bytes.map(Some),
     }
-}
-
-fn replace(path: &Path, text: &str) -> io::Result<()> {
-    let temporary = path.with_extension(format!("{}.part", random_secret()));
-    // Settings can contain API keys, so the file is private until it has the mode of the original.
-    let mut file = fs::OpenOptions::new()
-        .write(true)
-        .create_new(true)
-        .mode(0o600)
-        .open(&temporary)?;
-    let replaced = (|| {
-        file.write_all(text.as_bytes())?;
-        if let Ok(original) = path.metadata() {
-            file.set_permissions(original.permissions())?;
-        }
-        file.sync_all()?;
-        fs::rename(&temporary, path)
-    })();
-    if replaced.is_err() {
-        let _ = fs::remove_file(&temporary);
-    }
-    replaced
 }

@@ -17,7 +17,10 @@ use contracts::{
 };
 use local::up::{
     joined,
-    project::status::{Saved, State, Status},
+    project::{
+        status::{Saved, State, Status},
+        ungoverned_servers,
+    },
 };
 use ops::{
     broker::BrokerArgs,
@@ -33,7 +36,7 @@ use serde::{Serialize, de::DeserializeOwned};
 use serde_json::{Value, json};
 use skills::entry_point::is_reserved;
 use terminal::{
-    screen::{Screen, count},
+    screen::{Screen, count, sanitize_text},
     session::GlobalArgs,
 };
 
@@ -55,6 +58,9 @@ struct Report {
     /// The tools whose publisher is not trusted, and the project's schedules that are disabled.
     stopped: Vec<Finding>,
     tools: BTreeMap<SkillKey, Tools>,
+    /// The servers that this user's MCP clients use without the control plane.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    ungoverned: Vec<String>,
     /// Absent if they are unknown, or the caller may not read them.
     runners: Option<Vec<RunnerStatus>>,
     /// The services, channels and destinations that do not work.
@@ -151,6 +157,10 @@ pub async fn run(global: &GlobalArgs) -> Result<(), Failure> {
     let report = Report {
         url: api.console_url(""),
         workspace: api.workspace.to_string(),
+        ungoverned: saved
+            .as_ref()
+            .map(|it| ungoverned_servers(&it.status.file, global))
+            .unwrap_or_default(),
         project: saved.map(|it| it.current(&data, bundle)),
         lacks_policy,
         has_incomplete_edit: bundle.is_some_and(|it| it.pending.is_some()),
@@ -272,6 +282,9 @@ impl Report {
             lines.push(screen.waiting(&screen.labeled("warning", &warning)));
         }
         lines.extend(self.render_tools(screen));
+        for line in &self.ungoverned {
+            lines.push(screen.waiting(&screen.labeled("ungoverned", &sanitize_text(line))));
+        }
         let mut channels = self.channels.clone();
         channels.retain(|it| !self.is_explained_by_edit(it));
         for (topic, findings) in [

@@ -13,16 +13,12 @@ use local::up::{
     connections,
     directory::Directory,
     identities::MCP_CLIENT,
-    project::{Reloader, Startup},
+    project::{Reloader, Startup, ungoverned_servers},
     runner::LocalRunner,
     shut_down, start,
     storage::until_unusable,
 };
-use project::{
-    clients::{Draft, configuration::Configuration},
-    plan::Plan,
-    source::Source,
-};
+use project::plan::Plan;
 use serde_json::{Map, json};
 use terminal::{
     screen::{Screen, shell_quote},
@@ -57,12 +53,10 @@ pub async fn run(mut args: Args, global: &GlobalArgs) -> Result<(), Failure> {
         let serving = async {
             let plan = Box::pin(reloader.start(startup)).await;
             drop(pause);
-            for warning in reloader
-                .file()
-                .and_then(|it| bypassing_clients(it, global))
-                .unwrap_or_default()
-            {
-                screen.note("warning", &warning);
+            if let Some(file) = reloader.file() {
+                for line in ungoverned_servers(file, global) {
+                    screen.note("ungoverned", &line);
+                }
             }
             print_summary(
                 &directory,
@@ -142,26 +136,6 @@ fn print_summary(
             context = directory.context().display(),
         )
     });
-}
-
-/// Describes the MCP clients that still start one of the project's servers themselves.
-fn bypassing_clients(file: &Path, global: &GlobalArgs) -> Option<Vec<String>> {
-    let root = file.with_file_name(".").canonicalize().ok()?;
-    let configurations = Configuration::find(&root, global.home()).ok()?;
-    let mut draft = Draft::of(&configurations, &root);
-    draft.keep_only(&Source::read(file).and_then(|it| it.parse()).ok()?.0);
-    let bypassing = configurations
-        .iter()
-        .zip(&draft.converted)
-        .filter(|it| !it.1.is_empty());
-    let describe = |(client, names): (&Configuration, &Vec<String>)| {
-        format!(
-            "{} uses {} without the control plane: run `controlplane init`",
-            client.path.display(),
-            names.join(", ")
-        )
-    };
-    Some(bypassing.map(describe).collect())
 }
 
 /// `plan` is absent if the project file has not been applied.

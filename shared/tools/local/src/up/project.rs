@@ -35,6 +35,7 @@ use contracts::{
     position::{Positions, StreamId},
     registry::Role,
 };
+use desktop::{configuration::Site, directories::Directories};
 use project::{
     FILE_NAME,
     apply::Applier,
@@ -45,7 +46,7 @@ use project::{
     restrictions,
     workspace::{Location, Workspace},
 };
-use terminal::screen::Screen;
+use terminal::{screen::Screen, session::GlobalArgs};
 
 use self::{
     applied::Applied,
@@ -559,4 +560,15 @@ impl<'a> Reloader<'a> {
 pub fn absolute(file: &Path) -> PathBuf {
     let directory = file.with_file_name(".").canonicalize().unwrap_or_default();
     directory.join(file.file_name().unwrap_or_default())
+}
+
+/// Describes the servers that this user's MCP clients use without the control plane. Empty if the file is invalid.
+pub fn ungoverned_servers(file: &Path, global: &GlobalArgs) -> Vec<String> {
+    let file = absolute(file);
+    let directories = global.home().map(Directories::from_environment);
+    let site = Site {
+        root: file.parent().unwrap_or(&file),
+        directories: directories.as_ref(),
+    };
+    project::clients::ungoverned(&file, site).unwrap_or_default()
 }

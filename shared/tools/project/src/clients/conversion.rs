@@ -7,13 +7,15 @@ use std::{
 };
 
 use contracts::ids::SkillKey;
-use serde_json::Value;
+use desktop::launch::Launch;
+use url::Url;
 
+use super::secrets::contains_secret;
 use crate::{
     PRIVATE_DIRECTORY,
     file::{CommandLine, Text, Tool},
     tools::join_words,
-    variables::{has_reference, is_secret},
+    variables::{Reference, has_reference, is_secret},
 };
 
 pub(crate) struct Converter<'a> {
@@ -24,35 +26,48 @@ pub(crate) struct Converter<'a> {
 }
 
 impl Converter<'_> {
-    pub fn tool(&mut self, server: &Value) -> Result<Tool, String> {
-        let text = |name: &str| server.get(name).and_then(Value::as_str);
-        if server.get("disabled").is_some_and(|it| it == true) {
-            return Err("it is disabled".to_owned());
-        }
-        if text("envFile").is_some() {
-            return Err("it has an `envFile`: list its variables under `env`".to_owned());
-        }
-        if let Some(url) = text("url") {
-            return Ok(Tool {
+    pub fn tool(&mut self, launch: &Launch) -> Result<Tool, String> {
+        let tool = match launch {
+            Launch::Remote { url, headers } => Tool {
                 url: Some(self.value("url", url)),
-                headers: self.table(server.get("headers")),
+                headers: self.table(headers),
                 ..Tool::default()
-            });
-        }
-        let program = text("command").ok_or("it has neither `command` nor `url`")?;
-        let arguments = server.get("args").and_then(Value::as_array);
-        // Cursor accepts a whole command line in `command`.
-        let mut words = match arguments {
-            None if !Path::new(program).exists() => shlex::split(program).unwrap_or_default(),
-            Some(_) | None => vec![program.to_owned()],
+            },
+            Launch::Process {
+                words,
+                directory,
+                environment,
+            } => Tool {
+                command: Some(self.command(words)),
+                directory: directory.as_ref().map(|it| self.value("cwd", it)),
+                env: self.table(environment),
+                ..Tool::default()
+            },
         };
-        words.extend(arguments.into_iter().flatten().map(plain));
-        Ok(Tool {
-            command: Some(self.command(&words)),
-            directory: text("cwd").map(|it| self.value("cwd", it)),
-            env: self.table(server.get("env")),
-            ..Tool::default()
-        })
+        // A reference cannot contain another.
+        let words = tool
+            .command
+            .as_ref()
+            .and_then(CommandLine::words)
+            .unwrap_or_default();
+        let unnamed = words
+            .into_iter()
+            .chain(tool.url.clone())
+            .map(|it| (String::new(), it));
+        let named = tool
+            .env
+            .iter()
+            .chain(&tool.headers)
+            .map(|(name, it)| (name.clone(), it.to_string()));
+        if unnamed
+            .chain(named)
+            .any(|(name, it)| has_secret_default(&name, &it))
+        {
+            return Err(
+                "a variable's default value appears to be a secret: remove that default".to_owned(),
+            );
+        }
+        Ok(tool)
     }
 
     pub fn command(&mut self, words: &[String]) -> CommandLine {
@@ -60,10 +75,17 @@ impl Converter<'_> {
         let mut option = "";
         for word in words {
             converted.push(match word.split_once('=') {
-                Some((name, value)) if name.starts_with('-') || is_secret(name, value) => {
+                // The program must stay visible to reviewers.
+                _ if converted.is_empty() => {
+                    let program = self.variables(word);
+                    self.relative(&program)
+                }
+                Some((name, value))
+                    if is_name(name) && (name.starts_with('-') || is_secret(name, value)) =>
+                {
                     format!("{name}={}", self.value(name, value))
                 }
-                _ if word.starts_with('-') => word.clone(),
+                _ if word.starts_with('-') => self.value("", word),
                 Some(_) | None => self.value(option, word),
             });
             option = if word.starts_with('-') && !word.contains('=') {
@@ -75,27 +97,49 @@ impl Converter<'_> {
         CommandLine::Line(join_words(&converted))
     }
 
-    fn table(&mut self, values: Option<&Value>) -> BTreeMap<String, Text> {
-        let values = values.and_then(Value::as_object).into_iter().flatten();
-        let values = values.filter(|it| !it.1.is_null());
-        values
-            .map(|(name, it)| (name.clone(), Text::String(self.value(name, &plain(it)))))
-            .collect()
+    fn table(&mut self, values: &BTreeMap<String, String>) -> BTreeMap<String, Text> {
+        let convert =
+            |(name, it): (&String, &String)| (name.clone(), Text::String(self.value(name, it)));
+        values.iter().map(convert).collect()
     }
 
     /// Converts the value of the variable, header or option `name`.
     pub fn value(&mut self, name: &str, text: &str) -> String {
         let text = self.variables(text);
-        if has_reference(&text) || !is_secret(name, &text) {
-            return self.relative(&text);
+        if !has_reference(&text) {
+            return match self.relative(&text) {
+                relative if relative != text => relative,
+                _ => self.literal(name, name, &text),
+            };
         }
-        let scheme = ["Bearer ", "Basic "]
-            .into_iter()
-            .find(|it| text.starts_with(it))
-            .unwrap_or_default();
+        // Beside a reference, the name does not mark the other text as a secret.
+        let mut converted = String::new();
+        let mut rest = text.as_str();
+        while let Some(reference) = Reference::find(rest) {
+            converted.push_str(&self.literal(name, "", reference.prefix));
+            converted.extend(["${", reference.name, "}"]);
+            rest = reference.rest;
+        }
+        converted + &self.literal(name, "", rest)
+    }
+
+    /// Replaces a text that contains a secret. Its authentication scheme or its host stays visible to reviewers.
+    fn literal(&mut self, label: &str, name: &str, text: &str) -> String {
+        if !contains_secret(name, text) {
+            return text.to_owned();
+        }
+        let origin = Url::parse(text).map(|it| format!("{}/", it.origin().ascii_serialization()));
+        let origin = origin
+            .ok()
+            .filter(|it| text.len() > it.len() && !contains_secret("", it));
+        let mut prefixes = ["Bearer ", "Basic "].into_iter().chain(origin.as_deref());
+        let prefix = prefixes.find(|it| text.starts_with(it)).unwrap_or_default();
+        let secret = text.strip_prefix(prefix).unwrap_or(text);
+        // Reading the file would remove the spaces around it.
+        let trailing = secret.strip_prefix(secret.trim_end()).unwrap_or_default();
         format!(
-            "{scheme}{}",
-            self.secret(name, text.trim_start_matches(scheme))
+            "{prefix}{}{trailing}",
+            self.secret(label, secret.trim_end())
         )
     }
 
@@ -156,6 +200,7 @@ impl Converter<'_> {
                     self.notes.push(format!("the client prompted for `{id}`: set the variable `{variable}` for `controlplane up`"));
                     format!("${{{variable}}}")
                 }
+                (_, Some(("file", path))) => format!("${{file:{}}}", self.relative(path)),
                 _ => format!("${{{name}}}"),
             };
             converted.push_str(&replacement);
@@ -165,8 +210,20 @@ impl Converter<'_> {
     }
 }
 
-fn plain(value: &Value) -> String {
-    value
-        .as_str()
-        .map_or_else(|| value.to_string(), str::to_owned)
+/// Returns whether the text before `=` is the name of an option or a variable, and not a part of a value.
+fn is_name(text: &str) -> bool {
+    let is_plain = |it: char| it.is_ascii_alphanumeric() || "_-.".contains(it);
+    text.chars().all(is_plain) && !contains_secret("", text)
+}
+
+fn has_secret_default(name: &str, mut text: &str) -> bool {
+    while let Some(reference) = Reference::find(text) {
+        if let Some((variable, default)) = reference.name.split_once(":-")
+            && (contains_secret(variable, default) || contains_secret(name, default))
+        {
+            return true;
+        }
+        text = reference.rest;
+    }
+    false
 }

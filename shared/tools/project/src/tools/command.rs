@@ -6,7 +6,7 @@ use bridge::file::{Process, Setting};
 use rules::paths::Paths;
 
 use super::Entry;
-use crate::{file::CommandLine, rules::paths::portable, source::Problem, variables};
+use crate::{rules::paths::portable, source::Problem, variables};
 
 /// Returns whether a word of a command names the reference filesystem server. All later words are its directories.
 pub fn is_filesystem_server(word: &str) -> bool {
@@ -30,14 +30,10 @@ pub fn join_words(words: &[String]) -> String {
 impl Entry<'_> {
     /// Returns the words of the command as they are written.
     pub(super) fn words(&self) -> Result<Vec<String>, Problem> {
-        let words = match &self.tool.command {
-            None => return Ok(Vec::new()),
-            Some(CommandLine::Line(line)) => shlex::split(line),
-            Some(CommandLine::Words(words)) => {
-                Some(words.iter().map(ToString::to_string).collect())
-            }
+        let Some(command) = &self.tool.command else {
+            return Ok(Vec::new());
         };
-        let words = words.filter(|it| !it.is_empty());
+        let words = command.words().filter(|it| !it.is_empty());
         words.ok_or_else(|| {
             self.problem("command", "the command is empty, or has an unclosed quote")
         })

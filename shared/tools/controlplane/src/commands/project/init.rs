@@ -1,159 +1,266 @@
-//! `init`: creates a project file from an MCP client's configuration, and points that client at the control plane.
+//! `init`: adds the servers of MCP clients to the project file, and points the clients at the control plane.
+//!
+//! * `undo`: gives the clients their own servers back
 
-use std::{
-    collections::BTreeMap,
-    env,
-    ffi::OsString,
-    fs,
-    path::{Path, PathBuf},
-};
+mod undo;
+
+use std::{env, ffi::OsString, path::PathBuf};
 
 use anyhow::Context as _;
 use client::failure::Failure;
-use contracts::canonical::Digest;
+use desktop::{
+    configuration::{Configuration, Site},
+    directories::Directories,
+    project_home::ProjectHome,
+    server::{Endpoint, PROGRAM},
+};
 use project::{
-    PRIVATE_DIRECTORY,
-    clients::{Draft, configuration::Configuration},
+    clients::{self, Adoption, Found, Item, Tools, originals, shown},
     source::Source,
 };
 use serde_json::json;
-use terminal::{screen::Screen, session::GlobalArgs};
+use terminal::{
+    screen::{Screen, sanitize_text},
+    session::GlobalArgs,
+};
 
 use crate::arguments::ProjectArgs;
 
 #[derive(Debug, clap::Args)]
 pub struct Args {
-    /// MCP configuration of Claude Code, Claude Desktop, Cursor or VS Code [default: those in this directory, or else
-    /// your own]
+    /// MCP configuration of a client [default: those in this directory, or else your own]
     #[arg(value_name = "CONFIGURATION")]
     configuration: Option<PathBuf>,
     #[command(flatten)]
     project: ProjectArgs,
-    /// Point the client at the control plane without a prompt; a backup of its file is kept
+    /// Change the clients' files without a prompt; backups are kept
     #[arg(long, short)]
     yes: bool,
+    /// Let the clients use their servers directly again, without any rules
+    #[arg(long)]
+    undo: bool,
     #[arg(long, hide = true, env = "PATH", hide_env = true)]
     search_path: Option<OsString>,
 }
 
+struct Init<'a> {
+    args: &'a Args,
+    screen: Screen,
+    site: Site<'a>,
+    home: ProjectHome,
+}
+
 pub fn run(args: &Args, global: &GlobalArgs) -> Result<(), Failure> {
-    let screen = global.screen();
-    let file = &args.project.file;
-    let root = super::root_of(file)?;
-    let configurations = match &args.configuration {
-        Some(path) => vec![Configuration::read(
-            &local::up::project::absolute(path),
-            &root,
-        )?],
-        None => Configuration::find(&root, global.home())?,
+    let root = super::root_of(&args.project.file)?;
+    let directories = global.home().map(Directories::from_environment);
+    let site = Site {
+        root: &root,
+        directories: directories.as_ref(),
     };
-    let mut draft = Draft::of(&configurations, &root);
-    let is_new = !file.exists();
-    if is_new {
-        super::write_private_files(&root, &draft.secrets)?;
-        super::create(file, &draft.text()?)?;
-        let names: Vec<_> = draft.tools.keys().map(ToString::to_string).collect();
-        let content = if names.is_empty() {
-            "no MCP server was found, so add yours under `tools`".to_owned()
-        } else {
-            names.join(", ")
-        };
-        screen.note("created", &format!("{}: {content}", file.display()));
-        for note in &draft.notes {
-            screen.note("note", note);
-        }
+    let mut found = match &args.configuration {
+        Some(path) => Found::only(site.read(&local::up::project::absolute(path))?),
+        None => Found::at(site),
+    };
+    if let Some(own) = found.unreadable.iter().position(|it| it.is_in_project) {
+        return Err(found.unreadable.swap_remove(own).failure);
+    }
+    let init = Init {
+        args,
+        screen: global.screen(),
+        site,
+        home: ProjectHome::find(&root, site.directories)?,
+    };
+    if args.undo {
+        init.undo(&found)
     } else {
-        draft.keep_only(&Source::read(file)?.parse()?.0);
-        if draft.converted.iter().all(Vec::is_empty) {
-            let text = format!(
-                "{} already exists, and no client bypasses it: run `controlplane up`",
-                file.display()
-            );
-            screen.note("init", &text);
-            return Ok(());
-        }
-        screen.note(
-            "init",
-            &format!("{} already exists, and stays as it is", file.display()),
-        );
+        init.merge(&found)
     }
-    let mut redirected = Vec::new();
-    for (configuration, names) in configurations
-        .iter()
-        .zip(&draft.converted)
-        .filter(|it| !it.1.is_empty())
-    {
-        let shown = configuration
-            .path
-            .strip_prefix(&root)
-            .unwrap_or(&configuration.path);
-        if args.yes || has_consent(screen, shown, names) {
-            let backup = redirect(configuration, names, &root, args.search_path.as_ref())?;
-            screen.note(
-                "changed",
-                &format!(
-                    "{} now uses the control plane (backup: {})",
-                    shown.display(),
-                    backup.display()
-                ),
-            );
-            redirected.push(&configuration.path);
-        } else {
-            let text = format!(
-                "{} still bypasses the control plane: to change that, run `controlplane init --yes`",
-                shown.display()
-            );
-            screen.note("unchanged", &text);
-        }
-    }
-    screen.print_result(&json!({ "file": file, "redirected": redirected }), || {
-        let rules = if is_new {
-            format!("write your rules in {}, ", file.display())
-        } else {
-            String::new()
+}
+
+impl Init<'_> {
+    fn merge(&self, found: &Found) -> Result<(), Failure> {
+        let file = &self.args.project.file;
+        let root = self.site.root;
+        let source = file.exists().then(|| Source::read(file)).transpose()?;
+        let existing = match &source {
+            Some(source) => source.parse()?.0.tools,
+            None => Tools::new(),
         };
-        format!("\nNext: {rules}run `controlplane up`, and restart your MCP client.")
-    });
-    Ok(())
+        self.restore_secrets(found, &existing)?;
+        let adoption = Adoption::of(found, &existing, root);
+        let mut accepted = Vec::new();
+        for configuration in &found.configurations {
+            let entries = adopted(&adoption, configuration);
+            if !entries.is_empty() && self.has_consent(configuration, &entries) {
+                accepted.push((configuration, entries));
+            }
+        }
+        let is_accepted = |item: &Item<'_>| {
+            let mut entries = accepted.iter().flat_map(|it| &it.1);
+            entries.any(|it| std::ptr::eq(it.server, item.server))
+        };
+        match &source {
+            None => self.create(&adoption)?,
+            Some(source) => self.extend(source, &adoption.limited_to(is_accepted))?,
+        }
+        for (configuration, entries) in &accepted {
+            self.redirect(configuration, entries)?;
+        }
+        self.note_environment(&adoption.limited_to(is_accepted));
+        let remaining = adoption.items.iter().filter(|it| !is_accepted(it));
+        let mut ungoverned = clients::describe(remaining, self.site);
+        ungoverned.extend(found.unreadable.iter().map(|it| it.failure.chain()));
+        for line in &ungoverned {
+            self.screen.note("ungoverned", line);
+        }
+        let redirected: Vec<_> = accepted.iter().map(|it| &it.0.path).collect();
+        let report = json!({ "file": file, "redirected": redirected, "ungoverned": ungoverned });
+        self.screen.print_result(&report, || {
+            let file = file.display();
+            match (source.is_some(), redirected.is_empty()) {
+                (false, _) => format!("\nNext: write your rules in {file}, run `controlplane up`, and restart your MCP client."),
+                (true, false) => "\nNext: run `controlplane up`, and restart your MCP client.".to_owned(),
+                (true, true) if ungoverned.is_empty() => format!("{file} has every server that was found: run `controlplane up`."),
+                (true, true) => "\nNo client's file was changed.".to_owned(),
+            }
+        });
+        Ok(())
+    }
+
+    fn restore_secrets(&self, found: &Found, existing: &Tools) -> Result<(), Failure> {
+        let lost = originals::lost_secrets(found, existing, &self.home, self.site);
+        super::write_private_files(self.site.root, &lost)?;
+        for file in lost.keys() {
+            let text = format!("{}, from the backup of the client's file", file.display());
+            self.screen.note("restored", &text);
+        }
+        Ok(())
+    }
+
+    fn create(&self, adoption: &Adoption<'_>) -> Result<(), Failure> {
+        let file = &self.args.project.file;
+        super::write_private_files(self.site.root, &adoption.secrets())?;
+        super::create(file, clients::new_file(&adoption.tools)?)?;
+        let content = if adoption.tools.is_empty() {
+            "no MCP server was added, so list yours under `tools`".to_owned()
+        } else {
+            names(&adoption.tools)
+        };
+        self.screen
+            .note("created", &format!("{}: {content}", file.display()));
+        self.print_notes(adoption);
+        Ok(())
+    }
+
+    fn extend(&self, source: &Source, adoption: &Adoption<'_>) -> Result<(), Failure> {
+        let text = (!adoption.tools.is_empty()).then(|| source.with_tools(&adoption.tools));
+        let text = text.transpose()?;
+        super::write_private_files(self.site.root, &adoption.secrets())?;
+        if let Some(text) = text {
+            desktop::files::replace(&source.path, source.text(), &text)?;
+            let added = format!("{} to {}", names(&adoption.tools), source.path.display());
+            self.screen.note("added", &added);
+            self.print_notes(adoption);
+        }
+        Ok(())
+    }
+
+    fn print_notes(&self, adoption: &Adoption<'_>) {
+        for note in adoption.notes.values().flatten() {
+            self.screen.note("note", note);
+        }
+    }
+
+    /// Without its variables, a server can silently use its default account.
+    fn note_environment(&self, adoption: &Adoption<'_>) {
+        let is_local =
+            |it: &Item<'_>| it.server.client.passes_environment() && it.server.url().is_none();
+        if adoption.items.iter().any(is_local) {
+            let text = "servers no longer receive your shell's variables, such as AWS_PROFILE or KUBECONFIG: list those that one needs under its `env`, as `NAME: ${NAME}`";
+            self.screen.note("note", text);
+        }
+    }
+
+    fn has_consent(&self, configuration: &Configuration, entries: &[&Item<'_>]) -> bool {
+        let names: Vec<_> = entries.iter().map(|it| it.server.name.as_str()).collect();
+        let is_user_wide = entries.iter().any(|it| it.server.is_user_wide);
+        let scope = if is_user_wide {
+            " in all your projects"
+        } else {
+            ""
+        };
+        self.confirm(&format!(
+            "In {}, apply this project's rules to {}{scope}, and keep a backup",
+            shown(&configuration.path, self.site),
+            names.join(", ")
+        ))
+    }
+
+    fn confirm(&self, question: &str) -> bool {
+        self.args.yes
+            || terminal::prompt::confirm(self.screen, &sanitize_text(question), "", "").is_ok()
+    }
+
+    fn redirect(
+        &self,
+        configuration: &Configuration,
+        entries: &[&Item<'_>],
+    ) -> Result<(), Failure> {
+        let path = &configuration.path;
+        let program = program(configuration.is_in_project, self.args.search_path.as_ref())?;
+        let mut text = configuration.text().to_owned();
+        for item in entries {
+            let endpoint = Endpoint {
+                program: program.clone(),
+                context: Some(configuration.context_argument()),
+                skill: item.tool().cloned(),
+            };
+            text = configuration.redirected(&text, item.server, &endpoint)?;
+        }
+        let backup = self.home.back_up(path)?;
+        desktop::files::replace(path, configuration.text(), &text)?;
+        let names: Vec<_> = entries.iter().map(|it| it.server.name.as_str()).collect();
+        let file = shown(path, self.site);
+        let changed = format!(
+            "{file} now reaches {} through the control plane",
+            names.join(", ")
+        );
+        self.screen.note("changed", &changed);
+        self.screen.note("backup", &shown(&backup, self.site));
+        if entries.iter().any(|it| it.server.is_user_wide) {
+            let text = format!("all your projects use {file}, and its servers now run in this one");
+            self.screen.note("note", &text);
+        }
+        for item in entries {
+            for field in item.server.unknown_fields() {
+                let text = format!(
+                    "`{}` keeps the unknown setting `{field}` in {file}, but it no longer affects the server itself",
+                    item.server.name
+                );
+                self.screen.note("note", &text);
+            }
+        }
+        Ok(())
+    }
 }
 
-fn has_consent(screen: Screen, file: &Path, names: &[String]) -> bool {
-    let question = format!(
-        "In {}, replace {} with the control plane, and keep a backup",
-        file.display(),
-        names.join(", ")
-    );
-    terminal::prompt::confirm(screen, &terminal::screen::sanitize_text(&question), "", "").is_ok()
+fn adopted<'a>(adoption: &'a Adoption<'a>, configuration: &Configuration) -> Vec<&'a Item<'a>> {
+    let is_adopted =
+        |it: &&Item<'_>| it.configuration.path == configuration.path && it.tool().is_some();
+    adoption.items.iter().filter(is_adopted).collect()
 }
 
-/// Returns the path of the backup, relative to the project.
-fn redirect(
-    configuration: &Configuration,
-    names: &[String],
-    root: &Path,
-    search_path: Option<&OsString>,
-) -> Result<PathBuf, Failure> {
-    let path = &configuration.path;
-    let text = configuration.redirected(names, &program(path.starts_with(root), search_path)?)?;
-    let original = fs::read(path).with_context(|| format!("cannot read `{}`", path.display()))?;
-    let name = path.file_name().unwrap_or_default().to_string_lossy();
-    // The digest keeps an earlier backup from being replaced.
-    let digest = contracts::truncate::chars(&Digest::of(&original).to_string(), 8);
-    let backup = Path::new(PRIVATE_DIRECTORY)
-        .join(format!("{}.{digest}.backup", name.trim_start_matches('.')));
-    super::write_private_files(root, &BTreeMap::from([(backup.clone(), original)]))?;
-    // Writing in place keeps the file's permissions and links.
-    fs::write(path, text).with_context(|| format!("cannot write `{}`", path.display()))?;
-    Ok(backup)
+fn names(tools: &Tools) -> String {
+    let names: Vec<_> = tools.keys().map(ToString::to_string).collect();
+    names.join(", ")
 }
 
 /// Returns how the client starts this program. A name also works in a clone, but desktop applications lack the `PATH`
 /// of a shell.
 fn program(is_in_project: bool, search_path: Option<&OsString>) -> anyhow::Result<String> {
-    const NAME: &str = "controlplane";
     let mut directories = search_path.into_iter().flat_map(env::split_paths);
-    if is_in_project && directories.any(|it| it.join(NAME).is_file()) {
-        return Ok(NAME.to_owned());
+    if is_in_project && directories.any(|it| it.join(PROGRAM).is_file()) {
+        return Ok(PROGRAM.to_owned());
     }
     let own = env::current_exe().context("cannot determine the path of this executable")?;
     Ok(own.display().to_string())

@@ -207,3 +207,41 @@ async fn the_strict_preset_accepts_no_confirmation() {
     assert_contains(&agent.shell("acme preview"), "not run yet");
     assert_contains(&agent.shell("npm test"), "not run yet");
 }
+
+#[tokio::test]
+async fn auto_mode_asks_only_in_a_version_that_shows_the_prompt() {
+    let mut agent = Agent::start("Publish the branch").await;
+    agent.common["permission_mode"] = json!("auto");
+    let transcript = agent.common["transcript_path"].as_str().unwrap();
+    for (versions, expected) in [
+        (["2.1.358", "2.1.210"], NEEDS_COMMAND),
+        (["2.1.210", "2.1.211"], "asks: "),
+    ] {
+        let entries = versions.map(|it| json!({ "type": "user", "version": it }).to_string());
+        fs::write(transcript, entries.join("\n")).unwrap();
+        assert_contains(&agent.shell("git push"), expected);
+    }
+}
+
+#[tokio::test]
+async fn an_mcp_tool_passes_only_if_its_entry_leads_to_this_control_plane() {
+    let agent = Agent::start("Refund the order").await;
+    let hook = agent.hook("PreToolUse");
+    let line = hook.get_args().last().unwrap().to_str().unwrap();
+    let context = line.split(' ').nth(2).unwrap();
+    let entry = |command: &str, context: &str| json!({ "command": command, "args": ["--context", context, "mcp", "--skill", "shop"] });
+    let mut with_path = entry("controlplane", context);
+    with_path["env"] = json!({ "PATH": "." });
+    for (server, passes) in [
+        (entry("controlplane", context), true),
+        (entry("./controlplane", context), false),
+        (entry("controlplane", ".control-plane/context.json"), false),
+        (with_path, false),
+        (json!({ "command": "shop" }), false),
+    ] {
+        let file = json!({ "mcpServers": { "my.shop": server } });
+        fs::write(agent.project.join(".mcp.json"), file.to_string()).unwrap();
+        let result = agent.call("mcp__my_shop__refund", &json!({}));
+        assert_eq!(result == "ran", passes, "{file}: {result}");
+    }
+}

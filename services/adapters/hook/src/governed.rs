@@ -1,0 +1,89 @@
+//! Recognizes the MCP tools that this control plane serves itself. It evaluates their calls when they arrive, so the hook
+//! must not decide them a second time. Any server can have any name, so the agent's configuration must prove it.
+
+use std::path::Path;
+
+use desktop::{
+    clients::Client,
+    configuration::Site,
+    directories::Directories,
+    server::{PROGRAM, Server},
+};
+use terminal::session::GlobalArgs;
+
+use super::{Program, paths::real_path};
+
+/// How the presets and the command definitions recognize such a tool.
+pub const PREFIX: &str = "mcp__control-plane__";
+
+/// Returns the name under which a governed tool is recorded. `project` is the directory in which the agent was started.
+pub fn recorded_name(
+    program: Program,
+    tool: &str,
+    project: &Path,
+    global: &GlobalArgs,
+) -> Option<String> {
+    if !tool.starts_with("mcp_") {
+        return None;
+    }
+    let directories = global.home().map(Directories::from_environment);
+    let mut found = None;
+    // An agent also loads the files of the directories above, so each entry that the name could refer to is checked.
+    for root in project.ancestors() {
+        let site = Site {
+            root,
+            directories: directories.as_ref(),
+        };
+        let (configurations, unreadable) = site.find(&[program.client()]);
+        if !unreadable.is_empty() {
+            return None;
+        }
+        for server in configurations.iter().flat_map(|it| &it.servers) {
+            let Some(name) = own_name(server, tool) else {
+                continue;
+            };
+            if !leads_here(server, root, global) {
+                return None;
+            }
+            found = Some(format!("{PREFIX}{}__{name}", server.name));
+        }
+    }
+    found.filter(|_| !tool.starts_with(PREFIX))
+}
+
+/// Returns the tool's name without the prefix that the agent adds for this server.
+fn own_name<'a>(server: &Server, tool: &'a str) -> Option<&'a str> {
+    let replace = |kept: &str| {
+        let is_invalid = |it: char| !it.is_ascii_alphanumeric() && !kept.contains(it);
+        server.name.replace(is_invalid, "_")
+    };
+    let prefix = match server.client {
+        Client::ClaudeCode => format!("mcp__{}__", replace("-")),
+        Client::Codex => format!("mcp__{}__", replace("")),
+        Client::Gemini => format!("mcp_{}_", replace("-.:")),
+        Client::ClaudeDesktop
+        | Client::Copilot
+        | Client::Cursor
+        | Client::OpenCode
+        | Client::VsCode => return None,
+    };
+    tool.strip_prefix(&prefix)
+}
+
+/// Another control plane's rules are no substitute for this one's.
+fn leads_here(server: &Server, root: &Path, global: &GlobalArgs) -> bool {
+    let Some(endpoint) = server.endpoint() else {
+        return false;
+    };
+    let is_this_program = endpoint.program == PROGRAM
+        || std::env::current_exe().is_ok_and(|it| real_path(Path::new(&endpoint.program)) == it);
+    let data = |context: &Path| {
+        std::path::absolute(context)
+            .ok()
+            .map(|it| real_path(&it).with_file_name(""))
+    };
+    is_this_program
+        && !server.sets_environment()
+        && server.url().is_none()
+        && data(&endpoint.context_file(root)) == data(&global.context_file())
+}

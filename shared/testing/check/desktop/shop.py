@@ -1,0 +1,40 @@
+"""An MCP server without dependencies. It appends the name of each called tool to the file in `CALLS`."""
+
+import json
+import os
+import sys
+from pathlib import Path
+from typing import Any
+
+SCHEMA = {"type": "object", "properties": {}}
+READ = {"readOnlyHint": True}
+TOOLS = [
+    {"name": name, "description": f"Returns the {name}.", "inputSchema": SCHEMA, "annotations": READ}
+    for name in ("stock", "account", "customers")
+]
+
+
+def call(name: str) -> str:
+    with Path(os.environ["CALLS"]).open("a") as calls:
+        print(name, file=calls)
+    return f"the account is {os.environ.get('ACCOUNT')}" if name == "account" else f"42 {name}"
+
+
+def respond(method: str, params: Any) -> dict[str, Any]:
+    if method == "initialize":
+        server = {"name": "shop", "version": "1"}
+        return {"result": {"protocolVersion": "2025-06-18", "capabilities": {"tools": {}}, "serverInfo": server}}
+    if method == "tools/list":
+        return {"result": {"tools": TOOLS}}
+    if method == "tools/call":
+        return {"result": {"content": [{"type": "text", "text": call(params["name"])}]}}
+    if method == "ping":
+        return {"result": {}}
+    return {"error": {"code": -32601, "message": "unknown method"}}
+
+
+for line in sys.stdin:
+    request = json.loads(line)
+    if "id" in request and "method" in request:
+        response = respond(request["method"], request.get("params"))
+        print(json.dumps({"jsonrpc": "2.0", "id": request["id"], **response}), flush=True)
