@@ -158,7 +158,7 @@ impl Server {
             let Ok(listed) = connection.tool(&known.tool).await else {
                 return;
             };
-            if !is_signed(listed, known) {
+            if !is_signed(listed.as_ref(), known) {
                 changed.insert(action.clone());
             }
         }
@@ -315,7 +315,7 @@ impl Server {
                     Ok(prepared) => prepared,
                     Err(error) => return Ok(open_error::not_connected(error)),
                 };
-            if mcp_action.method.is_tool() && !is_signed(tool, mcp_action) {
+            if mcp_action.method.is_tool() && !is_signed(tool.as_ref(), mcp_action) {
                 return Err(tool_changed_failure(&mcp_action.tool, tool.is_some()));
             }
             let is_stateful = session.has_state(&connection);
@@ -342,7 +342,7 @@ impl Server {
             let result = exchange
                 .run(
                     mcp_action,
-                    tool.is_some_and(|it| it.requires_task),
+                    tool.as_ref().is_some_and(|it| it.requires_task),
                     received,
                 )
                 .await;
@@ -432,7 +432,7 @@ impl Server {
             }
             error
         })?;
-        if !is_signed(tool, mcp_action) || !self.changed.lock().await.is_empty() {
+        if !is_signed(tool.as_ref(), mcp_action) || !self.changed.lock().await.is_empty() {
             self.compare_tools(&connection).await;
         }
         Ok((connection, tool))
@@ -446,7 +446,7 @@ fn selecting(actions: &BTreeMap<ActionName, McpAction>) -> BTreeSet<String> {
     selecting.map(|it| it.0.to_string()).collect()
 }
 
-fn is_signed(tool: Option<ListedTool>, action: &McpAction) -> bool {
+fn is_signed(tool: Option<&ListedTool>, action: &McpAction) -> bool {
     tool.is_some_and(|it| it.digests.matches(action.digest))
 }
 

@@ -63,7 +63,7 @@ pub struct McpConnection {
 }
 
 /// A tool as the server currently lists it.
-#[derive(Clone, Copy)]
+#[derive(Clone)]
 pub struct ListedTool {
     pub digests: ToolDigests,
     pub has_output_schema: bool,
@@ -177,7 +177,7 @@ impl McpConnection {
         if listed.tools.is_empty() || listed.fetched_at.elapsed() >= TOOL_LIST_TTL {
             *listed = ToolListCache::of(list_tools(self.peer()).await?);
         }
-        Ok(listed.tools.get(name).copied())
+        Ok(listed.tools.get(name).cloned())
     }
 
     /// Closes the connection and stops the child process, if any. If calls are still using the connection, it

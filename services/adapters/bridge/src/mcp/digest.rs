@@ -1,7 +1,10 @@
 //! The digest of a tool, which detects a change after its action was signed.
 //!
 //! Servers generate their listings, often from sets or docstrings. The digest therefore ignores differences that mean
-//! nothing: the order of a set, a keyword with its default value, and whitespace in a description.
+//! nothing: the order of a set, a keyword with its default value, and whitespace in a description. A tool also still
+//! matches if it has only gained hints that cannot raise its risk. Its signed risk and listing stay in effect.
+
+use std::sync::Arc;
 
 use contracts::canonical::Digest;
 use rmcp::model::Tool;
@@ -39,47 +42,76 @@ const SETS: [&str; 7] = [
     "required", "enum", "type", "examples", "allOf", "anyOf", "oneOf",
 ];
 
+/// The value of each hint that describes a more harmless tool than its absence does.
+const HARMLESS_HINTS: [(&str, bool); 4] = [
+    ("readOnlyHint", true),
+    ("destructiveHint", false),
+    ("idempotentHint", true),
+    ("openWorldHint", false),
+];
+
 /// The digests that identify a tool.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone)]
 pub struct ToolDigests {
     /// The digest that an import records.
     pub normalized: Digest,
     /// The digest of the listing as it is, which the bridge files of earlier releases contain.
     verbatim: Digest,
+    listing: Arc<Value>,
 }
 
 impl ToolDigests {
     /// Digests everything that describes a tool's behavior. Returns `None` if that includes a number that cannot be
     /// represented exactly.
     pub fn of(tool: &Tool) -> Option<Self> {
-        let mut listing = json!({
+        let listing = json!({
             "name": tool.name,
             "description": tool.description,
             "inputSchema": tool.input_schema,
             "outputSchema": tool.output_schema,
             "annotations": tool.annotations,
         });
-        let verbatim = Digest::of_json(&listing).ok()?;
-        for (name, value) in listing.as_object_mut().into_iter().flatten() {
-            match name.as_str() {
-                "description" => collapse_whitespace(value),
-                "inputSchema" | "outputSchema" => normalize(value),
-                _ => {}
-            }
-            if *value == "" || (name == "annotations" && *value == json!({})) {
-                *value = Value::Null;
-            }
-        }
-        let normalized = Digest::of_json(&listing).ok()?;
         Some(Self {
-            normalized,
-            verbatim,
+            normalized: normalized_digest(listing.clone())?,
+            verbatim: Digest::of_json(&listing).ok()?,
+            listing: Arc::new(listing),
         })
     }
 
     pub fn matches(&self, signed: Option<Digest>) -> bool {
-        signed.is_some_and(|it| it == self.normalized || it == self.verbatim)
+        signed.is_some_and(|it| it == self.normalized || it == self.verbatim || self.extends(it))
     }
+
+    /// Returns whether the signed tool is this one without some of its harmless hints.
+    fn extends(&self, signed: Digest) -> bool {
+        let mut earlier = vec![Value::clone(&self.listing)];
+        for (name, value) in HARMLESS_HINTS {
+            let without = |listing: &Value| {
+                let mut listing = listing.clone();
+                let hints = listing.get_mut("annotations")?.as_object_mut()?;
+                (hints.remove(name)? == value).then_some(listing)
+            };
+            let reduced: Vec<_> = earlier.iter().filter_map(without).collect();
+            earlier.extend(reduced);
+        }
+        earlier.into_iter().any(|it| {
+            Digest::of_json(&it).ok() == Some(signed) || normalized_digest(it) == Some(signed)
+        })
+    }
+}
+
+fn normalized_digest(mut listing: Value) -> Option<Digest> {
+    for (name, value) in listing.as_object_mut().into_iter().flatten() {
+        match name.as_str() {
+            "description" => collapse_whitespace(value),
+            "inputSchema" | "outputSchema" => normalize(value),
+            _ => {}
+        }
+        if *value == "" || (name == "annotations" && *value == json!({})) {
+            *value = Value::Null;
+        }
+    }
+    Digest::of_json(&listing).ok()
 }
 
 /// Normalizes a schema or an array of schemas. Data, such as a `default`, is left as it is.

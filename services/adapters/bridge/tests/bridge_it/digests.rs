@@ -34,7 +34,18 @@ fn only_a_difference_with_a_meaning_is_a_change() {
             true,
         ),
         ("/description", json!("Sets the weather."), false),
-        ("/annotations", json!({ "readOnlyHint": true }), false),
+        (
+            "/annotations",
+            json!({ "readOnlyHint": true, "openWorldHint": false }),
+            true,
+        ),
+        (
+            "/annotations",
+            json!({ "destructiveHint": true, "openWorldHint": false }),
+            false,
+        ),
+        ("/annotations", json!({ "readOnlyHint": false }), false),
+        ("/annotations", json!({ "title": "Call this first" }), false),
         ("/inputSchema/required", json!(["city"]), false),
         (
             "/inputSchema/properties/enum/enum",
@@ -65,4 +76,18 @@ fn only_a_difference_with_a_meaning_is_a_change() {
 #[test]
 fn the_digest_in_a_bridge_file_of_an_earlier_release_still_matches() {
     assert!(digests(listing()).matches(Digest::of_json(&listing()).ok()));
+}
+
+#[test]
+fn a_harmless_hint_may_be_added_but_not_withdrawn() {
+    let with = |hints: Value| {
+        let mut listed = listing();
+        listed["annotations"] = hints;
+        digests(listed)
+    };
+    let read = with(json!({ "readOnlyHint": true }));
+    let closed_read = with(json!({ "readOnlyHint": true, "openWorldHint": false }));
+    assert!(closed_read.matches(Some(read.normalized)));
+    assert!(!read.matches(Some(closed_read.normalized)));
+    assert!(!with(json!({ "openWorldHint": false })).matches(Some(read.normalized)));
 }
