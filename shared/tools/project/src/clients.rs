@@ -267,6 +267,7 @@ impl Candidate {
                 own.url != other.url || other.openapi.is_some() || !other.query.is_empty(),
             ),
             ("another `directory`", own.directory != other.directory),
+            ("another `envFile`", own.env_file != other.env_file),
             ("another `env`", table(&own.env) != table(&other.env)),
             (
                 "other `headers`",

@@ -82,6 +82,9 @@ pub struct Tool {
     pub directory: Option<String>,
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub env: BTreeMap<String, Text>,
+    /// A file with further variables, one `NAME=value` per line. They replace those of `env`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub env_file: Option<String>,
     /// The address of an MCP server or, with `openapi`, of the API.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub url: Option<String>,

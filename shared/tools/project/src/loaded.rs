@@ -150,11 +150,13 @@ impl Project {
         Ok(true)
     }
 
-    /// Returns the files that the entries of tools refer to with `${file:PATH}`.
+    /// Returns the files that the entries of tools refer to with `${file:PATH}` or `envFile`.
     pub fn tool_secret_files(&self) -> Vec<PathBuf> {
         let entries = serde_json::json!(self.file.tools).to_string();
         let files = crate::variables::files(&entries);
-        files.into_iter().map(|it| self.root.join(it)).collect()
+        let files = files.into_iter().map(|it| self.root.join(it));
+        let variables = self.entries().filter_map(|it| it.env_file().ok()?);
+        files.chain(variables).collect()
     }
 
     /// Returns the files and directories that the project reads, other than its own two.

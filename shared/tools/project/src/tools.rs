@@ -3,6 +3,7 @@
 //! * `accounts`: sign-in and personal accounts
 //! * `command`: the process of an MCP server, and the directories that it uses
 //! * [`discovery`]: lists a server's actions
+//! * `env_file`: reads the variables in `envFile`
 //! * `overrides`: applies the file's corrections to an action
 //! * [`review`]: targets, assumptions and suspicious descriptions
 //! * [`skills`]: the manifests and the bridge file of pinned actions
@@ -10,6 +11,7 @@
 mod accounts;
 mod command;
 pub mod discovery;
+mod env_file;
 mod overrides;
 pub mod review;
 pub mod skills;
@@ -81,6 +83,7 @@ impl Entry<'_> {
         let is_mcp = tool.command.is_some() || (is_remote && tool.openapi.is_none());
         let misplaced = [
             ("env", !tool.env.is_empty() && tool.command.is_none()),
+            ("envFile", tool.env_file.is_some() && tool.command.is_none()),
             (
                 "directory",
                 tool.directory.is_some() && tool.command.is_none(),
@@ -185,6 +188,10 @@ impl Entry<'_> {
             &tool.only,
             document,
         ));
+        let digest = match &tool.env_file {
+            Some(file) => facts_digest(&(digest, file)),
+            None => digest,
+        };
         // A server may offer more tools to a client with sampling, and a user's key replaces a parameter of an API.
         let key_name = tool.openapi.as_ref().and(tool.personal.key_name());
         if tool.sampling || tool.legacy || key_name.is_some() {

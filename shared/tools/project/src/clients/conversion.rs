@@ -37,10 +37,12 @@ impl Converter<'_> {
                 words,
                 directory,
                 environment,
+                environment_file,
             } => Tool {
                 command: Some(self.command(words)),
-                directory: directory.as_ref().map(|it| self.value("cwd", it)),
+                directory: directory.as_ref().map(|it| self.path(it)),
                 env: self.table(environment),
+                env_file: environment_file.as_ref().map(|it| self.path(it)),
                 ..Tool::default()
             },
         };
@@ -76,10 +78,7 @@ impl Converter<'_> {
         for word in words {
             converted.push(match word.split_once('=') {
                 // The program must stay visible to reviewers.
-                _ if converted.is_empty() => {
-                    let program = self.variables(word);
-                    self.relative(&program)
-                }
+                _ if converted.is_empty() => self.path(word),
                 Some((name, value))
                     if is_name(name) && (name.starts_with('-') || is_secret(name, value)) =>
                 {
@@ -101,6 +100,11 @@ impl Converter<'_> {
         let convert =
             |(name, it): (&String, &String)| (name.clone(), Text::String(self.value(name, it)));
         values.iter().map(convert).collect()
+    }
+
+    fn path(&mut self, text: &str) -> String {
+        let text = self.variables(text);
+        self.relative(&text)
     }
 
     /// Converts the value of the variable, header or option `name`.

@@ -167,6 +167,7 @@ impl Entry<'_> {
                 *value = self.resolve(value);
             }
         }
+        environment.extend(self.file_variables()?);
         Ok(Process {
             command,
             directory: Some(paths.base.unwrap_or_else(|| self.root.to_owned())),

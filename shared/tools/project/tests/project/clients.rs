@@ -20,7 +20,7 @@ const VS_CODE: &str = r#"{
   // Asked for at the first start.
   "inputs": [{ "type": "promptString", "id": "api-key", "password": true }],
   "servers": {
-    "Files": { "type": "stdio", "command": "npx", "args": ["-y", "files", "${workspaceFolder}/my data"] },
+    "Files": { "type": "stdio", "command": "npx", "args": ["-y", "files", "${workspaceFolder}/my data"], "envFile": "${workspaceFolder}/.env" },
     "search": { "type": "sse", "url": "https://example.com/mcp", "headers": { "Authorization": "Bearer ${input:api-key}" } },
     /* Not in use. */
     "old": { "disabled": true, "url": "https://example.com/sse" },
@@ -146,6 +146,7 @@ fn entries_keep_their_names_and_the_clients_settings() {
         tools:
           files:
             command: npx -y files './my data'
+            envFile: ./.env
           search:
             url: https://example.com/mcp
             headers:
