@@ -30,9 +30,11 @@ pub fn recorded_name(
     let mut found = None;
     // An agent also loads the files of the directories above, so each entry that the name could refer to is checked.
     for root in project.ancestors() {
+        // The user's file can be large. It has a section for this directory, or for its repository.
+        let reads_user_files = root == project || root.join(".git").exists();
         let site = Site {
             root,
-            directories: directories.as_ref(),
+            directories: directories.as_ref().filter(|_| reads_user_files),
         };
         let (configurations, unreadable) = site.find(&[program.client()]);
         if !unreadable.is_empty() {

@@ -251,6 +251,9 @@ impl Context {
             );
             let advice = if path == Path::new(DEFAULT_FILE) {
                 "start it with `controlplane up`".to_owned()
+            } else if enclosing_project_context().is_some_and(|it| it == path) {
+                let root = data.parent().unwrap_or(&data).display();
+                format!("start it with `controlplane up` in `{root}`")
             } else {
                 let data = data.components().as_path().to_string_lossy();
                 format!("start it with `controlplane up --data {data}`")

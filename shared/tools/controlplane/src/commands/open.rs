@@ -1,19 +1,10 @@
 //! `open`: opens the console in a browser, signed in.
 
-use std::{
-    io::{self, IsTerminal as _},
-    process::{Command, Stdio},
-};
+use std::io::{self, IsTerminal as _};
 
 use client::{api::Api, failure::Failure};
 use serde_json::json;
-use terminal::session::GlobalArgs;
-
-const BROWSER: &str = if cfg!(target_os = "macos") {
-    "open"
-} else {
-    "xdg-open"
-};
+use terminal::{browser, session::GlobalArgs};
 
 pub async fn run(global: &GlobalArgs) -> Result<(), Failure> {
     let screen = global.screen();
@@ -39,14 +30,7 @@ pub async fn run(global: &GlobalArgs) -> Result<(), Failure> {
         format!("{link}\n{}", screen.faint(&note))
     });
     if !screen.is_json() && io::stdout().is_terminal() {
-        let mut browser = Command::new(BROWSER);
-        // Without a browser, the printed link remains.
-        let _ = browser
-            .arg(&link)
-            .stdin(Stdio::null())
-            .stdout(Stdio::null())
-            .stderr(Stdio::null())
-            .spawn();
+        browser::open(&link);
     }
     Ok(())
 }

@@ -36,7 +36,7 @@ use serde::{Serialize, de::DeserializeOwned};
 use serde_json::{Value, json};
 use skills::entry_point::is_reserved;
 use terminal::{
-    screen::{Screen, count, sanitize_text},
+    screen::{Screen, count},
     session::GlobalArgs,
 };
 
@@ -103,7 +103,6 @@ struct Tools {
 pub async fn run(global: &GlobalArgs) -> Result<(), Failure> {
     let session = global.session("admin")?;
     let api = &session.api;
-    let mut tools: BTreeMap<SkillKey, Tools> = BTreeMap::new();
     let actions: Option<Vec<ActionSummary>> = calls::if_permitted(
         calls::all_items(
             api,
@@ -112,16 +111,7 @@ pub async fn run(global: &GlobalArgs) -> Result<(), Failure> {
         )
         .await,
     )?;
-    for action in actions
-        .iter()
-        .flatten()
-        .filter(|it| !is_reserved(it.skill_key.as_str()))
-    {
-        let entry = tools.entry(action.skill_key.clone()).or_default();
-        entry.count += 1;
-        entry.is_unserved |= action.is_served == Some(false);
-        entry.has_changed |= action.is_tool_changed == Some(true);
-    }
+    let mut tools = count_tools(actions.as_deref().unwrap_or_default());
     let incidents: Option<incident::ListOutput> =
         query(api, OperationName::IncidentList, json!({ "limit": 1 })).await?;
     let unknown: Option<execution::ListOutput> = query(
@@ -200,6 +190,20 @@ pub async fn run(global: &GlobalArgs) -> Result<(), Failure> {
         .screen
         .print_result(&report, || report.render(session.screen));
     Ok(())
+}
+
+fn count_tools(actions: &[ActionSummary]) -> BTreeMap<SkillKey, Tools> {
+    let mut tools: BTreeMap<SkillKey, Tools> = BTreeMap::new();
+    for action in actions
+        .iter()
+        .filter(|it| !is_reserved(it.skill_key.as_str()))
+    {
+        let entry = tools.entry(action.skill_key.clone()).or_default();
+        entry.count += 1;
+        entry.is_unserved |= action.is_served == Some(false);
+        entry.has_changed |= action.is_tool_changed == Some(true);
+    }
+    tools
 }
 
 /// `up` reloads its own broker, but not one that it has joined.
@@ -283,7 +287,7 @@ impl Report {
         }
         lines.extend(self.render_tools(screen));
         for line in &self.ungoverned {
-            lines.push(screen.waiting(&screen.labeled("ungoverned", &sanitize_text(line))));
+            lines.push(screen.waiting(&screen.labeled("ungoverned", line)));
         }
         let mut channels = self.channels.clone();
         channels.retain(|it| !self.is_explained_by_edit(it));

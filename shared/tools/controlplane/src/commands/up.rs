@@ -1,4 +1,8 @@
 //! `up`: runs a complete control plane on this machine.
+//!
+//! * `announcements`: tells the user about each call that starts to wait
+
+mod announcements;
 
 use std::path::{Path, PathBuf};
 
@@ -65,7 +69,11 @@ pub async fn run(mut args: Args, global: &GlobalArgs) -> Result<(), Failure> {
                 plan.as_ref(),
                 global,
             );
-            Box::pin(reloader.run()).await
+            let has_project = reloader.file().is_some();
+            tokio::select! {
+                never = Box::pin(reloader.run()) => never,
+                never = Box::pin(announcements::run(&plane.context, global)), if has_project => never,
+            }
         };
         let result = tokio::select! {
             () = stop.wait() => Ok(()),
