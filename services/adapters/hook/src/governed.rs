@@ -23,7 +23,7 @@ pub fn recorded_name(
     project: &Path,
     global: &GlobalArgs,
 ) -> Option<String> {
-    if !tool.starts_with("mcp_") {
+    if !tool.starts_with("mcp_") || tool.starts_with(PREFIX) {
         return None;
     }
     let directories = global.home().map(Directories::from_environment);
@@ -32,10 +32,13 @@ pub fn recorded_name(
     for root in project.ancestors() {
         // The user's file can be large. It has a section for this directory, or for its repository.
         let reads_user_files = root == project || root.join(".git").exists();
-        let site = Site {
+        let mut site = Site {
             root,
-            directories: directories.as_ref().filter(|_| reads_user_files),
+            directories: None,
         };
+        if reads_user_files {
+            site.directories = directories.as_ref();
+        }
         let (configurations, unreadable) = site.find(&[program.client()]);
         if !unreadable.is_empty() {
             return None;
@@ -50,7 +53,7 @@ pub fn recorded_name(
             found = Some(format!("{PREFIX}{}__{name}", server.name));
         }
     }
-    found.filter(|_| !tool.starts_with(PREFIX))
+    found
 }
 
 /// Returns the tool's name without the prefix that the agent adds for this server.

@@ -44,8 +44,12 @@ pub fn has_local_control_plane() -> bool {
     Path::new(DEFAULT_FILE).parent().is_some_and(Path::is_dir)
 }
 
-/// Returns the context file of the project that contains the current directory, unless it is that directory itself.
 pub fn enclosing_project_context() -> Option<PathBuf> {
+    enclosing_project().map(|it| it.join(DEFAULT_FILE))
+}
+
+/// Returns the directory of the project that contains the current directory, unless it is that directory itself.
+pub fn enclosing_project() -> Option<PathBuf> {
     use std::os::unix::fs::MetadataExt as _;
     let current = std::env::current_dir().ok()?;
     let root = current
@@ -56,7 +60,7 @@ pub fn enclosing_project_context() -> Option<PathBuf> {
     let file = root.join(DEFAULT_FILE);
     let mut paths = [root.join(PROJECT_FILE), file.with_file_name("")].into_iter();
     let is_foreign = paths.any(|it| owner(&it).is_some_and(|it| Some(it) != owner(&current)));
-    (root != current && !is_foreign).then_some(file)
+    (root != current && !is_foreign).then(|| root.to_owned())
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize)]

@@ -22,6 +22,7 @@ use desktop::{
     clients::Client,
     configuration::{Configuration, Site, Unreadable},
     launch::Launch,
+    project_home::ProjectHome,
     server::{Endpoint, Server},
 };
 
@@ -79,6 +80,10 @@ pub enum Outcome {
     Unsupported(String),
     /// Its entry points at this tool, which the project file does not have.
     Dangling(SkillKey),
+    /// Its entry points at a project that was in this directory.
+    Moved(PathBuf),
+    /// Its entry points at the control plane, and has variables that the server never receives.
+    IgnoredVariables,
 }
 
 #[derive(Debug, Clone)]
@@ -95,7 +100,9 @@ impl Item<'_> {
             Outcome::Disabled
             | Outcome::UserWide
             | Outcome::Unsupported(_)
-            | Outcome::Dangling(_) => None,
+            | Outcome::Dangling(_)
+            | Outcome::Moved(_)
+            | Outcome::IgnoredVariables => None,
         }
     }
 }
@@ -125,11 +132,10 @@ impl<'a> Adoption<'a> {
         for configuration in &found.configurations {
             for server in &configuration.servers {
                 let outcome = if server.is_control_plane() {
-                    let own = server.endpoint().filter(|it| serves(it, root));
-                    match own.and_then(|it| it.skill) {
-                        Some(key) if !existing.contains_key(&key) => Outcome::Dangling(key),
-                        Some(_) | None => continue,
-                    }
+                    let Some(problem) = problem_of_redirected(server, existing, root) else {
+                        continue;
+                    };
+                    problem
                 } else if server.is_disabled {
                     Outcome::Disabled
                 } else if server.is_user_wide && !found.adopts_user_wide {
@@ -147,6 +153,23 @@ impl<'a> Adoption<'a> {
             }
         }
         adoption
+    }
+
+    /// Adopts the entries again that `init` redirected before this project was renamed.
+    pub fn reclaim(&mut self, home: &ProjectHome, site: Site<'_>) {
+        for item in self
+            .items
+            .iter_mut()
+            .filter(|it| matches!(it.outcome, Outcome::Moved(_)))
+        {
+            let mut own = originals::redirected(item.configuration, home, site).into_iter();
+            if let Some(key) = own
+                .find(|it| it.server == item.server)
+                .and_then(|it| it.tool)
+            {
+                item.outcome = Outcome::Adopted(key);
+            }
+        }
     }
 
     /// Returns the changes that some of the items need.
@@ -296,6 +319,29 @@ pub fn serves(endpoint: &Endpoint, root: &Path) -> bool {
     endpoint.context_file(root) == root.join(DEFAULT_FILE)
 }
 
+/// Returns the directory of the project that an entry leads to, if it no longer exists.
+fn missing_project(endpoint: &Endpoint, root: &Path) -> Option<PathBuf> {
+    let context = endpoint.context_file(root);
+    let project = context.ancestors().nth(2)?;
+    let is_resolved = !context.to_string_lossy().contains('$');
+    (context.ends_with(DEFAULT_FILE) && is_resolved && !project.exists())
+        .then(|| project.to_owned())
+}
+
+fn problem_of_redirected(server: &Server, existing: &Tools, root: &Path) -> Option<Outcome> {
+    let endpoint = server.endpoint()?;
+    if !serves(&endpoint, root) {
+        return missing_project(&endpoint, root).map(Outcome::Moved);
+    }
+    let key = endpoint.skill?;
+    if !existing.contains_key(&key) {
+        return Some(Outcome::Dangling(key));
+    }
+    server
+        .sets_environment()
+        .then_some(Outcome::IgnoredVariables)
+}
+
 fn require_unmerged(server: &Server, found: &Found) -> Result<(), String> {
     let has_part = |configuration: &&Configuration| {
         let is_part = |it: &Server| it.name == server.name && !std::ptr::eq(it, server);
@@ -337,6 +383,13 @@ pub fn describe<'a>(items: impl IntoIterator<Item = &'a Item<'a>>, site: Site<'_
                 shlex::try_quote(&item.configuration.path.to_string_lossy()).unwrap_or_default()
             ),
             Outcome::Unsupported(cause) => cause.clone(),
+            Outcome::Moved(project) => format!(
+                "it has no tools, because `{}` no longer exists: run `controlplane init` where that project is now",
+                project.display()
+            ),
+            Outcome::IgnoredVariables => {
+                "the server does not receive this entry's variables or directory: move them to the project file".to_owned()
+            }
             Outcome::Dangling(key) => format!(
                 "it has no tools, because the project file lacks `{key}`: add that, or remove the entry"
             ),

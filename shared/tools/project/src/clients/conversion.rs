@@ -14,7 +14,7 @@ use super::secrets::contains_secret;
 use crate::{
     PRIVATE_DIRECTORY,
     file::{CommandLine, Text, Tool},
-    tools::join_words,
+    tools::{is_filesystem_server, join_words},
     variables::{Reference, has_reference, is_secret},
 };
 
@@ -39,7 +39,7 @@ impl Converter<'_> {
                 environment,
                 environment_file,
             } => Tool {
-                command: Some(self.command(words)),
+                command: Some(self.server_command(words)?),
                 directory: directory.as_ref().map(|it| self.path(it)),
                 env: self.table(environment),
                 env_file: environment_file.as_ref().map(|it| self.path(it)),
@@ -70,6 +70,29 @@ impl Converter<'_> {
             );
         }
         Ok(tool)
+    }
+
+    fn server_command(&mut self, words: &[String]) -> Result<CommandLine, String> {
+        // Moving the whole script would hide what runs from reviewers.
+        let is_secret_script = |(option, word): (&String, &String)| {
+            ["-c", "-lc", "-ic", "/c"].contains(&option.as_str())
+                && word.contains(' ')
+                && word
+                    .split(' ')
+                    .any(|it| !it.contains('$') && contains_secret("", it))
+        };
+        if words.iter().zip(words.iter().skip(1)).any(is_secret_script) {
+            return Err("its shell script contains a secret: move that to `env`".to_owned());
+        }
+        let mut words = words.to_vec();
+        if words.last().is_some_and(|it| is_filesystem_server(it)) {
+            words.push(".".to_owned());
+            self.notes.push(format!(
+                "`{}` got its folders from the client, and now has the project's directory: list others in its `command`",
+                self.key
+            ));
+        }
+        Ok(self.command(&words))
     }
 
     pub fn command(&mut self, words: &[String]) -> CommandLine {

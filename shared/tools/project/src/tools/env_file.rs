@@ -59,7 +59,7 @@ fn parse(text: &str) -> Result<BTreeMap<String, String>, usize> {
     while let Some((line, number)) = lines.next() {
         let line = line.trim_start();
         let line = line.strip_prefix("export ").unwrap_or(line);
-        let Some((name, value)) = line.split_once('=').filter(|_| !line.starts_with('#')) else {
+        let Some((name, value)) = line.split_once('=').filter(|it| !it.0.starts_with('#')) else {
             continue;
         };
         let value = value.trim_start();

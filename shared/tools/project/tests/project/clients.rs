@@ -290,6 +290,7 @@ fn every_server_that_stays_in_its_client_is_named() {
         "socket": { "type": "ws", "url": "wss://example.com" },
         "shop": { "command": "shop", "env": { "ACCOUNT": "staging" } },
         "fallback": { "command": "db", "env": { "PASSWORD": "${PASSWORD:-hunter22}" } },
+        "script": { "command": "bash", "args": ["-c", "API_KEY=hunter22 exec server"] },
         "gone": { "command": "controlplane", "args": ["mcp", "--skill", "gone"] },
         "control-plane": { "command": "controlplane", "args": ["--context", ".control-plane/context.json", "mcp"] },
     });
@@ -325,6 +326,7 @@ fn every_server_that_stays_in_its_client_is_named() {
         `socket` in .mcp.json: its transport `ws` is not supported
         `shop` in .mcp.json: the tool `shop` in the project file has another `env`: make them equal, or rename the server
         `fallback` in .mcp.json: a variable's default value appears to be a secret: remove that default
+        `script` in .mcp.json: its shell script contains a secret: move that to `env`
         `gone` in .mcp.json: it has no tools, because the project file lacks `gone`: add that, or remove the entry
         `split` in .codex/config.toml: the client merges it with the entry in `HOME/.codex/config.toml`: remove one of them
         `excluded` in .gemini/settings.json: it is disabled; after enabling it, run `controlplane init`
@@ -368,8 +370,14 @@ fn no_key_reaches_the_project_file() {
         (uuid, command(json!([uuid]))),
         (letters, command(json!([letters]))),
         (KEY, command(json!([format!("-k{KEY}")]))),
-        (KEY, command(json!([format!("--id={KEY}")]))),
+        (KEY, command(json!([format!("--session={KEY}")]))),
         (KEY, command(json!([format!("{KEY}==")]))),
+        ("Winter2026!", command(json!(["-u", "admin:Winter2026!"]))),
+        ("Winter2026!", command(json!(["-p", "Winter2026!"]))),
+        (
+            "abc1",
+            json!({ "command": "server", "env": { "MYSQL_PWD": "abc1" } }),
+        ),
         ("hunter22", command(json!(["--apiKey", "hunter22"]))),
         (
             "hunter22",
@@ -427,6 +435,11 @@ fn what_a_reviewer_must_see_stays_in_the_project_file() {
         format!("example/server@sha256:{KEY}{KEY}"),
         format!("git+https://example.com/server@{KEY}0123abcd"),
         "--max-output-tokens=4096".to_owned(),
+        format!("--project-id={KEY}"),
+        "-p".to_owned(),
+        "8080:80".to_owned(),
+        "-u".to_owned(),
+        "1000:1000".to_owned(),
         "arn:aws:iam::123456789012:role/ReadOnlyAccess".to_owned(),
         "Authorization: Bearer ${TOKEN}".to_owned(),
     ];
@@ -457,6 +470,13 @@ fn a_backup_is_found_after_a_rename_and_restores_a_secret() {
         let found = Found::at(machine.site());
         originals::lost_secrets(&found, tools, &machine.backups(), machine.site())
     };
+    let stage = project::file::Text::String("production".to_owned());
+    tools
+        .values_mut()
+        .next()
+        .unwrap()
+        .env
+        .insert("STAGE".to_owned(), stage);
     assert_eq!(lost(&tools).into_values().collect::<Vec<_>>(), [KEY]);
     let other = project::file::CommandLine::Line("other".to_owned());
     tools.values_mut().next().unwrap().command = Some(other);

@@ -1,11 +1,12 @@
 //! What a developer notices of a project on their own machine.
 
-use std::fs;
+use std::{fs, path::Path};
 
 use serde_json::json;
 use testkit::time::poll;
 
 use super::{call, sessions::counter};
+use crate::{cli::assert_contains, world};
 
 #[tokio::test]
 async fn a_waiting_call_is_announced() {
@@ -46,4 +47,59 @@ async fn a_server_follows_its_env_file() {
         fs::read_to_string(path("seen")).unwrap() == "default second-token\n"
     })
     .await;
+}
+
+/// Runs `init` as a user with this home directory, and returns its exit code and all its output.
+fn init(home: &Path, directory: &str, options: &[&str]) -> (i32, String) {
+    let mut command = world::command(&[&["init", "--yes"], options].concat());
+    let command = command
+        .env_clear()
+        .env("HOME", home)
+        .current_dir(home.join(directory));
+    let output = command.output().unwrap();
+    let text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+    (output.status.code().unwrap(), text)
+}
+
+#[test]
+fn a_users_servers_follow_their_project_until_they_leave_it() {
+    let files = tempfile::tempdir().unwrap();
+    let home = &files.path().canonicalize().unwrap();
+    fs::create_dir_all(home.join("shop/src")).unwrap();
+    let file = home.join(".claude.json");
+    let servers = json!({
+        "Notes": { "command": "notes", "env": { "API_TOKEN": "first-token" } },
+        "files": { "command": "mcp-server-filesystem" },
+    });
+    let original = json!({ "mcpServers": servers }).to_string();
+    fs::write(&file, &original).unwrap();
+    assert_contains(
+        &init(home, "shop", &[]).1,
+        "in rules, `Notes` is named `notes`",
+    );
+    let project = fs::read_to_string(home.join("shop/controlplane.yaml")).unwrap();
+    assert_contains(&project, "command: mcp-server-filesystem .\n");
+    let (code, refusal) = init(home, "shop/src", &[]);
+    assert_eq!(code, 2);
+    assert_contains(&refusal, "belongs to the project");
+
+    fs::rename(home.join("shop"), home.join("store")).unwrap();
+    fs::create_dir(home.join("other")).unwrap();
+    assert_contains(&init(home, "other", &[]).1, "shop` no longer exists");
+    init(home, "store", &[]);
+    let redirected = fs::read_to_string(&file).unwrap();
+    assert!(
+        redirected.contains("/store/") && !redirected.contains("/shop/"),
+        "{redirected}"
+    );
+
+    fs::write(
+        home.join("store/.control-plane-private/notes.API_TOKEN"),
+        "second-token",
+    )
+    .unwrap();
+    let (code, report) = init(home, "store", &["--undo"]);
+    assert_eq!(code, 0);
+    assert_contains(&report, "has another secret");
+    assert_eq!(fs::read_to_string(&file).unwrap(), original);
 }

@@ -16,6 +16,7 @@ use desktop::{
 };
 use project::{
     clients::{self, Adoption, Found, Item, Tools, originals, shown},
+    loaded::Project,
     source::Source,
 };
 use serde_json::json;
@@ -48,6 +49,8 @@ struct Init<'a> {
     screen: Screen,
     site: Site<'a>,
     home: ProjectHome,
+    /// Whether `up` is applying the project file.
+    is_running: bool,
 }
 
 pub fn run(args: &Args, global: &GlobalArgs) -> Result<(), Failure> {
@@ -64,7 +67,22 @@ pub fn run(args: &Args, global: &GlobalArgs) -> Result<(), Failure> {
     if let Some(own) = found.unreadable.iter().position(|it| it.is_in_project) {
         return Err(found.unreadable.swap_remove(own).failure);
     }
+    let has_own = found
+        .configurations
+        .iter()
+        .any(|it| it.is_in_project && it.has_list);
+    if let Some(project) = client::context::enclosing_project()
+        && args.project.file.as_os_str() == project::FILE_NAME
+        && !has_own
+    {
+        return Err(Failure::Usage(format!(
+            "this directory belongs to the project in `{}`: run this command there, or pass `--project ./{}` to create another",
+            project.display(),
+            project::FILE_NAME
+        )));
+    }
     let init = Init {
+        is_running: super::is_supervised(global, &args.project.file),
         args,
         screen: global.screen(),
         site,
@@ -87,7 +105,8 @@ impl Init<'_> {
             None => Tools::new(),
         };
         self.restore_secrets(found, &existing)?;
-        let adoption = Adoption::of(found, &existing, root);
+        let mut adoption = Adoption::of(found, &existing, root);
+        adoption.reclaim(&self.home, self.site);
         let mut accepted = Vec::new();
         for configuration in &found.configurations {
             let entries = adopted(&adoption, configuration);
@@ -119,8 +138,9 @@ impl Init<'_> {
             let file = file.display();
             match (source.is_some(), redirected.is_empty()) {
                 (false, _) => format!("\nNext: write your rules in {file}, run `controlplane up`, and restart your MCP client."),
+                (true, false) if self.is_running => "\nNext: confirm any new tools where `up` runs, and restart your MCP client.".to_owned(),
                 (true, false) => "\nNext: run `controlplane up`, and restart your MCP client.".to_owned(),
-                (true, true) if ungoverned.is_empty() => format!("{file} has every server that was found: run `controlplane up`."),
+                (true, true) if ungoverned.is_empty() => format!("{file} has every server that was found."),
                 (true, true) => "\nNo client's file was changed.".to_owned(),
             }
         });
@@ -131,8 +151,21 @@ impl Init<'_> {
         let lost = originals::lost_secrets(found, existing, &self.home, self.site);
         super::write_private_files(self.site.root, &lost)?;
         for file in lost.keys() {
-            let text = format!("{}, from the backup of the client's file", file.display());
+            let text = format!(
+                "{}, with the value that the client's file had before `init`",
+                file.display()
+            );
             self.screen.note("restored", &text);
+        }
+        let project = Project::load(&self.args.project.file);
+        let mut missing = project.map(|it| it.tool_secret_files()).unwrap_or_default();
+        missing.retain(|it| !it.exists());
+        for file in missing {
+            let text = format!(
+                "{} is missing, and a tool cannot start without it: create it",
+                shown(&file, self.site)
+            );
+            self.screen.note("warning", &text);
         }
         Ok(())
     }
@@ -169,14 +202,21 @@ impl Init<'_> {
         for note in adoption.notes.values().flatten() {
             self.screen.note("note", note);
         }
+        if !adoption.tools.is_empty() {
+            let text = "not every password can be recognized, so read the project file before you commit it";
+            self.screen.note("note", text);
+        }
     }
 
     /// Without its variables, a server can silently use its default account.
     fn note_environment(&self, adoption: &Adoption<'_>) {
-        let is_local =
-            |it: &Item<'_>| it.server.client.passes_environment() && it.server.url().is_none();
+        let is_local = |it: &Item<'_>| {
+            it.server.client.passes_environment()
+                && it.server.url().is_none()
+                && !it.server.is_control_plane()
+        };
         if adoption.items.iter().any(is_local) {
-            let text = "servers no longer receive your shell's variables, such as AWS_PROFILE or KUBECONFIG: list those that one needs under its `env`, as `NAME: ${NAME}`";
+            let text = "servers no longer receive the client's folders (MCP roots), or your shell's variables, such as AWS_PROFILE or KUBECONFIG: list the variables that one needs under its `env`, as `NAME: ${NAME}`";
             self.screen.note("note", text);
         }
     }
@@ -232,6 +272,10 @@ impl Init<'_> {
             self.screen.note("note", &text);
         }
         for item in entries {
+            if let Some(tool) = item.tool().filter(|it| it.as_str() != item.server.name) {
+                let text = format!("in rules, `{}` is named `{tool}`", item.server.name);
+                self.screen.note("note", &text);
+            }
             for field in item.server.unknown_fields() {
                 let text = format!(
                     "`{}` keeps the unknown setting `{field}` in {file}, but it no longer affects the server itself",
