@@ -185,7 +185,10 @@ class ClaudeCodeScenario(Scenario):
     agent: ClaudeCode
 
     def own_parts(self) -> Parts:
-        return [("without its permission prompts, a command still needs the developer", self.bypass_permissions)]
+        return [
+            ("in auto mode, its own prompt confirms a command", self.confirm_in_auto_mode),
+            ("without its permission prompts, a command still needs the developer", self.bypass_permissions),
+        ]
 
     def confirm(self) -> None:
         results = [self.agent.shell("stamp declined")]
@@ -195,6 +198,16 @@ class ClaudeCodeScenario(Scenario):
         prompted = [it["input"]["command"] for it in self.agent.prompts]
         expect(prompted == ["stamp declined", "stamp accepted"], "the developer was not prompted", str(results))
         expect(self.stamps() == ["accepted"], "only the accepted call must run", str(results))
+
+    def confirm_in_auto_mode(self) -> None:
+        self.agent.finish()
+        (self.agent.project / "stamps").unlink()
+        self.agent.prompts.clear()
+        self.agent.mode = "auto"
+        self.agent.start()
+        self.confirm()
+        transcripts = "".join(it.read_text() for it in self.agent.home.glob(".claude/projects/*/*.jsonl"))
+        expect('"permissionMode":"auto"' in transcripts, "Claude Code has not used auto mode")
 
     def bypass_permissions(self) -> bool:
         # Claude Code does not offer this mode to root.
