@@ -50,14 +50,21 @@ impl Found {
     /// Finds all files. The user's own servers are taken over only by a project that lists none.
     pub fn at(site: Site<'_>) -> Self {
         let (configurations, unreadable) = site.find(&Client::ALL);
-        let has_own = configurations
-            .iter()
-            .any(|it| it.is_in_project && it.has_list);
-        Self {
-            adopts_user_wide: !has_own && !unreadable.iter().any(|it| it.is_in_project),
+        let mut found = Self {
             configurations,
             unreadable,
-        }
+            adopts_user_wide: false,
+        };
+        found.adopts_user_wide = !found.has_project_list();
+        found
+    }
+
+    /// Returns whether a file in the project lists servers, or may do so.
+    pub fn has_project_list(&self) -> bool {
+        self.configurations
+            .iter()
+            .any(|it| it.is_in_project && it.has_list)
+            || self.unreadable.iter().any(|it| it.is_in_project)
     }
 
     pub fn only(configuration: Configuration) -> Self {
@@ -388,7 +395,7 @@ pub fn describe<'a>(items: impl IntoIterator<Item = &'a Item<'a>>, site: Site<'_
                 project.display()
             ),
             Outcome::IgnoredVariables => {
-                "the server does not receive this entry's variables or directory: move them to the project file".to_owned()
+                "the rules apply, but the server does not receive this entry's variables or directory: move them to the project file".to_owned()
             }
             Outcome::Dangling(key) => format!(
                 "it has no tools, because the project file lacks `{key}`: add that, or remove the entry"

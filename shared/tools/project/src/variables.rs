@@ -9,15 +9,21 @@ use url::Url;
 const HIDDEN: &str = "[secret]";
 const TOKEN_BYTES_MIN: usize = 20;
 
-/// The words in the name of a variable or header that mark its value as a secret.
-const SECRET_WORDS: [&str; 12] = [
+/// The last words in the name of a variable or header that mark its value as a password, or as another secret.
+pub(crate) const PASSWORD_WORDS: [&str; 7] = [
+    "password",
+    "passwd",
+    "passphrase",
+    "pass",
+    "pwd",
+    "pw",
+    "pat",
+];
+const SECRET_WORDS: [&str; 9] = [
     "key",
     "apikey",
     "token",
     "secret",
-    "password",
-    "pass",
-    "pat",
     "auth",
     "authorization",
     "cookie",
@@ -30,7 +36,8 @@ pub fn is_secret(name: &str, value: &str) -> bool {
     let last_word = lowercase.rsplit(['_', '-']).next().unwrap_or_default();
     // A short value is a switch, and a path only says where the secret is.
     let may_be_secret = value.len() >= 6 && !value.starts_with(['/', '.']);
-    (may_be_secret && SECRET_WORDS.contains(&last_word)) || masking::is_credential(name, value)
+    (may_be_secret && (SECRET_WORDS.contains(&last_word) || PASSWORD_WORDS.contains(&last_word)))
+        || masking::is_credential(name, value)
 }
 
 /// A string up to the end of its first reference.
@@ -160,4 +167,15 @@ pub fn url_without_secrets(text: &str) -> String {
         url.origin().ascii_serialization(),
         path.join("/")
     )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::is_secret;
+
+    #[test]
+    fn an_abbreviated_password_is_a_secret_but_a_directory_is_not() {
+        assert!(is_secret("MYSQL_PWD", "Winter2026"));
+        assert!(!is_secret("PWD", "/srv/shop"));
+    }
 }

@@ -67,13 +67,9 @@ pub fn run(args: &Args, global: &GlobalArgs) -> Result<(), Failure> {
     if let Some(own) = found.unreadable.iter().position(|it| it.is_in_project) {
         return Err(found.unreadable.swap_remove(own).failure);
     }
-    let has_own = found
-        .configurations
-        .iter()
-        .any(|it| it.is_in_project && it.has_list);
     if let Some(project) = client::context::enclosing_project()
         && args.project.file.as_os_str() == project::FILE_NAME
-        && !has_own
+        && !found.has_project_list()
     {
         return Err(Failure::Usage(format!(
             "this directory belongs to the project in `{}`: run this command there, or pass `--project ./{}` to create another",
