@@ -222,6 +222,8 @@ def end_to_end() -> list[Check]:
         check("hook", f"{CHECK}/hook.py", "*/check/coding_agents/*", "*/check/tools.py", *hook),
         check("desktop", f"{CHECK}/desktop_clients.py", "*/check/desktop/*", "*/check/coding_agents/*",
               "shared/runtime/desktop/*", "shared/tools/project/src/clients*", "*/commands/project/init*", *hook),
+        check("desktop-week", f"{CHECK}/desktop_week.py", "*/check/desktop/*", "*/check/tools.py", local,
+              "shared/runtime/desktop/*", "shared/tools/project/src/*", "shared/tools/controlplane/src/*"),
         check("recordings", "python3 -m unittest discover --start-directory shared/tools/bench/recordings",
               "shared/tools/bench/recordings*", "*/check/tools.py", *hook, "shared/core/shell/*"),
         check("http-api", f"{CHECK}/tools.py", *agents),

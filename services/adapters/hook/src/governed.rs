@@ -1,13 +1,14 @@
 //! Recognizes the MCP tools that this control plane serves itself. It evaluates their calls when they arrive, so the hook
 //! must not decide them a second time. Any server can have any name, so the agent's configuration must prove it.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
+use client::context::{Context, store::is_valid_name};
 use desktop::{
     clients::Client,
     configuration::Site,
     directories::Directories,
-    server::{PROGRAM, Server},
+    server::{Endpoint, PROGRAM, Server},
 };
 use terminal::session::GlobalArgs;
 
@@ -16,14 +17,32 @@ use super::{Program, paths::real_path};
 /// How the presets and the command definitions recognize such a tool.
 pub const PREFIX: &str = "mcp__control-plane__";
 
-/// Returns the name under which a governed tool is recorded. `project` is the directory in which the agent was started.
+/// Replaces [`PREFIX`] in the name of a tool whose server only has the control plane's usual name.
+const UNVERIFIED_PREFIX: &str = "mcp__unverified-control-plane__";
+
+/// Returns the name under which a tool is recorded, if it differs from the agent's. `project` is the directory in which
+/// the agent was started.
 pub fn recorded_name(
     program: Program,
     tool: &str,
     project: &Path,
     global: &GlobalArgs,
 ) -> Option<String> {
-    if !tool.starts_with("mcp_") || tool.starts_with(PREFIX) {
+    let verified = verified_name(program, tool, project, global);
+    match (tool.strip_prefix(PREFIX), verified) {
+        (Some(name), None) => Some(format!("{UNVERIFIED_PREFIX}{name}")),
+        (Some(_), Some(_)) => None,
+        (None, verified) => verified,
+    }
+}
+
+fn verified_name(
+    program: Program,
+    tool: &str,
+    project: &Path,
+    global: &GlobalArgs,
+) -> Option<String> {
+    if !tool.starts_with("mcp_") {
         return None;
     }
     let directories = global.home().map(Directories::from_environment);
@@ -77,18 +96,41 @@ fn own_name<'a>(server: &Server, tool: &'a str) -> Option<&'a str> {
 
 /// Another control plane's rules are no substitute for this one's.
 fn leads_here(server: &Server, root: &Path, global: &GlobalArgs) -> bool {
+    let Ok(own) = global.context() else {
+        return false;
+    };
+    if let Some(url) = server.url() {
+        let address = |it: &str| {
+            it.replace("//localhost:", "//127.0.0.1:")
+                .trim_end_matches('/')
+                .to_owned()
+        };
+        let url = address(url.split('?').next().unwrap_or(url));
+        let rest = url.strip_prefix(&format!("{}/mcp", address(&own.url)));
+        return !server.has_command()
+            && rest.is_some_and(|it| it.is_empty() || (it.starts_with('/') && !it.contains("..")));
+    }
     let Some(endpoint) = server.endpoint() else {
         return false;
     };
     let is_this_program = endpoint.program == PROGRAM
         || std::env::current_exe().is_ok_and(|it| real_path(Path::new(&endpoint.program)) == it);
-    let data = |context: &Path| {
-        std::path::absolute(context)
-            .ok()
-            .map(|it| real_path(&it).with_file_name(""))
-    };
+    let context = Context::read(&context_file(&endpoint, root, global));
     is_this_program
         && !server.sets_environment()
-        && server.url().is_none()
-        && data(&endpoint.context_file(root)) == data(&global.context_file())
+        && context.is_ok_and(|it| it.url == own.url && it.workspace == own.workspace)
+}
+
+/// Returns the context that `controlplane mcp` selects in the project `root`: a file, or else one that `login` saved.
+fn context_file(endpoint: &Endpoint, root: &Path, global: &GlobalArgs) -> PathBuf {
+    let file = endpoint.context_file(root);
+    let Ok(store) = global.context_store() else {
+        return file;
+    };
+    let name = match &endpoint.context {
+        Some(name) if is_valid_name(name) && !file.is_file() => Some(name.clone()),
+        None if !file.with_file_name("").is_dir() => store.selected(),
+        Some(_) | None => None,
+    };
+    name.map_or(file, |it| store.file(&it))
 }

@@ -2,6 +2,7 @@
 //! may restart at another address.
 
 use std::{
+    pin::Pin,
     sync::atomic::{AtomicBool, Ordering},
     time::Duration,
 };
@@ -15,9 +16,13 @@ pub const LIST_CHANGES: &str = "/v1/events?type=skill.installed,skill.disabled,p
 
 const RECONNECT_AFTER: Duration = Duration::from_millis(500);
 
+type Starting = Pin<Box<dyn Future<Output = ()> + Send>>;
+
 pub struct Connection {
     /// Returns a client for the current address and token.
     source: Box<dyn Fn() -> Result<Api, Failure> + Send + Sync>,
+    /// Starts a stopped control plane, if that is allowed.
+    starter: Option<Box<dyn Fn() -> Starting + Send + Sync>>,
     /// Whether the agent's lists may be out of date.
     has_missed_changes: AtomicBool,
 }
@@ -26,7 +31,26 @@ impl Connection {
     pub fn new(source: impl Fn() -> Result<Api, Failure> + Send + Sync + 'static) -> Self {
         Self {
             source: Box::new(source),
+            starter: None,
             has_missed_changes: AtomicBool::new(false),
+        }
+    }
+
+    #[must_use]
+    pub fn with_starter<F: Future<Output = ()> + Send + 'static>(
+        self,
+        start: impl Fn() -> F + Send + Sync + 'static,
+    ) -> Self {
+        Self {
+            starter: Some(Box::new(move || Box::pin(start()))),
+            ..self
+        }
+    }
+
+    /// Returns at once if the control plane is running.
+    pub async fn start(&self) {
+        if let Some(start) = &self.starter {
+            start().await;
         }
     }
 

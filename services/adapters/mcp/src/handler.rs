@@ -439,6 +439,9 @@ impl ServerHandler for AgentServer {
         params: CallToolRequestParams,
         context: RequestContext<RoleServer>,
     ) -> Result<CallToolResponse, ErrorData> {
+        if let Transport::Stdio(connection, _) = &self.transport {
+            connection.start().await;
+        }
         let mut request = match self.request(context) {
             Err(_) if self.is_down().await => return Ok(result::error(NOT_RUNNING).into()),
             request => request?,

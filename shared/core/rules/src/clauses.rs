@@ -123,6 +123,10 @@ impl Compiler<'_> {
         };
         let problem = |message: String| rule_problem(index, "", message);
         let named = Scope::resolve_all(patterns, self.context.skills).map_err(problem)?;
+        if named.is_empty() {
+            self.compiled.awaiting_tools.insert(index);
+            return Ok(Vec::new());
+        }
         self.compiled.names_any_server |= named.iter().any(Scope::is_for_any_skill);
         let mut scopes = named.clone();
         if rule.when.values().any(|it| !it.is_free()) {

@@ -79,6 +79,9 @@ impl Compiler<'_> {
         let problem = |message: String| origin.problem(message);
         let quota = Quota::parse(&budget.limit.to_string()).map_err(problem)?;
         let scopes = Scope::resolve_all(&budget.tools, self.context.skills).map_err(problem)?;
+        if scopes.is_empty() && budget.tools.iter().next().is_some() {
+            return Ok(());
+        }
         self.compiled.names_any_server |= scopes.iter().any(Scope::is_for_any_skill);
         let mut of: BTreeSet<String> = scopes
             .iter()

@@ -25,6 +25,7 @@ pub struct Skill {
     pub paths: Paths,
     /// Whether the project file lists it, so that no other version is installed without compiling the rules.
     pub is_pinned: bool,
+    /// Empty if its server is unavailable. Rules can then name any of its tools, and nothing is compiled for them.
     pub actions: Vec<Action>,
 }
 
@@ -104,6 +105,9 @@ impl Scope {
                 "unknown tool `{server}`: {}",
                 alternatives(server, names)
             ));
+        }
+        if server != ALL_TOOLS && matching.iter().all(|it| it.actions.is_empty()) {
+            return Ok(Vec::new());
         }
         let scope = |skill: &&Skill| {
             if action.contains('*') {

@@ -1,4 +1,7 @@
-"""An MCP server without dependencies. It appends the name of each called tool to the file in `CALLS`."""
+"""An MCP server without dependencies. It appends the name of each called tool to the file in `CALLS`.
+
+In its working directory, the file `ARGUMENT.broken` makes it crash, and `ARGUMENT.upgraded` adds a hint to its tools.
+"""
 
 import json
 import os
@@ -7,7 +10,8 @@ from pathlib import Path
 from typing import Any
 
 SCHEMA = {"type": "object", "properties": {}}
-READ = {"readOnlyHint": True}
+NAME = sys.argv[1] if len(sys.argv) > 1 else "shop"
+READ = {"readOnlyHint": True} | ({"openWorldHint": False} if Path(f"{NAME}.upgraded").exists() else {})
 TOOLS = [
     {"name": name, "description": f"Returns the {name}.", "inputSchema": SCHEMA, "annotations": READ}
     for name in ("stock", "account", "customers")
@@ -17,6 +21,8 @@ TOOLS = [
 def call(name: str) -> str:
     with Path(os.environ["CALLS"]).open("a") as calls:
         print(name, file=calls)
+    if name == "customers":
+        return f"42 customers, read with {sys.argv[2:]}"
     return f"the account is {os.environ.get('ACCOUNT')}" if name == "account" else f"42 {name}"
 
 
@@ -33,6 +39,8 @@ def respond(method: str, params: Any) -> dict[str, Any]:
     return {"error": {"code": -32601, "message": "unknown method"}}
 
 
+if Path(f"{NAME}.broken").exists():
+    sys.exit("ImportError: no module named tablelib")
 for line in sys.stdin:
     request = json.loads(line)
     if "id" in request and "method" in request:

@@ -26,6 +26,16 @@ pub struct ProjectArgs {
     pub file: PathBuf,
 }
 
+impl ProjectArgs {
+    /// Returns the file to read. In a subfolder of a project, the default is that project's.
+    pub fn existing(&self) -> PathBuf {
+        match client::context::enclosing_project() {
+            Some(root) if self.file.as_os_str() == project::FILE_NAME => root.join(&self.file),
+            Some(_) | None => self.file.clone(),
+        }
+    }
+}
+
 /// Parses a date in UTC, `today`, `yesterday`, a timestamp, or a duration before now.
 pub fn parse_timestamp(text: &str) -> Result<Timestamp, String> {
     const DAY_MS: i64 = 24 * 60 * 60 * 1000;

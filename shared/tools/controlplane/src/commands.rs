@@ -7,6 +7,7 @@ pub mod backup;
 pub mod bridge;
 pub mod cluster;
 pub mod doctor;
+pub mod down;
 pub mod drafter;
 pub mod erase;
 pub mod erasure;
@@ -49,7 +50,7 @@ use clap_complete::Shell;
 use client::failure::{EXIT_CODES, Failure};
 use contracts::{bundle::Bundle, draft::Draft, manifest::SkillManifest};
 use local::demo;
-use local::up::saved_settings::last_generation;
+use local::up::{background::START_TIMEOUT, saved_settings::last_generation};
 use terminal::{
     screen::{print_line, stdout_error},
     session::GlobalArgs,
@@ -74,10 +75,12 @@ pub struct CommandLine {
 
 #[derive(Debug, Subcommand)]
 enum Command {
-    /// Create controlplane.yaml from the configuration of your MCP client
+    /// Add your MCP clients' servers to controlplane.yaml, and apply its rules to them
     Init(project::init::Args),
     /// Run a control plane on this machine, and apply controlplane.yaml, until Ctrl-C
     Up(Box<local::up::Args>),
+    /// Stop the control plane on this machine, and keep it stopped until `up`
+    Down,
     /// Show what the rules decide for each tool, and fail on a rule that cannot work
     Check(project::check::Args),
     /// Show the tools, and what is waiting for you
@@ -206,6 +209,22 @@ enum Command {
     Completion { shell: Shell },
 }
 
+impl Command {
+    /// Returns whether this everyday command starts a stopped project. `mcp` and the hook do that themselves.
+    const fn starts_project(&self) -> bool {
+        matches!(
+            self,
+            Self::Status
+                | Self::Open
+                | Self::Log(_)
+                | Self::Approve(_)
+                | Self::Reject(_)
+                | Self::Approvals(_)
+                | Self::Suggest(_)
+        )
+    }
+}
+
 /// The published API documents.
 #[derive(Debug, Clone, Copy, ValueEnum)]
 enum Document {
@@ -234,6 +253,9 @@ pub async fn run(arguments: Vec<OsString>) -> ExitCode {
     let (line, prefixes) = parse(arguments.clone());
     let global = line.global;
     let result = async {
+        if line.command.starts_project() {
+            Box::pin(crate::on_demand::start(&global, START_TIMEOUT)).await?;
+        }
         let command = if prefixes.is_empty() {
             line.command
         } else {
@@ -308,6 +330,7 @@ fn unless_replaced(
 async fn dispatch(command: Command, global: &GlobalArgs) -> Result<ExitCode, Failure> {
     match command {
         Command::Up(args) => Box::pin(up::run(*args, global)).await?,
+        Command::Down => down::run(global).await?,
         Command::Init(args) => project::init::run(&args, global)?,
         Command::Check(args) => Box::pin(project::check::run(args, global)).await?,
         Command::Suggest(args) => Box::pin(project::suggest::run(args, global)).await?,

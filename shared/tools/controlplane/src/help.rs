@@ -9,7 +9,7 @@ const GROUPS: [(&str, &[&str]); 6] = [
     (
         "",
         &[
-            "init", "up", "check", "status", "open", "log", "approve", "reject", "suggest",
+            "init", "up", "down", "check", "status", "open", "log", "approve", "reject", "suggest",
         ],
     ),
     (

@@ -8,6 +8,7 @@
 //! * `help`: the list of commands; `prefixes`: shortened execution IDs
 //! * [`output`]: output that several commands share; `subject_search`: the data about a person
 //! * `stopped_calls`: what a hold, a revocation or a cancellation has achieved
+//! * `on_demand`: starts a stopped project
 //! * `workers`: the options of the commands that serve skills
 
 pub mod arguments;
@@ -17,6 +18,7 @@ pub mod commands;
 mod help;
 pub mod manifests;
 pub mod offline_files;
+mod on_demand;
 pub mod output;
 mod prefixes;
 mod stopped_calls;

@@ -3,6 +3,7 @@
 //!
 //! * [`args`]: the options
 //! * [`directory`]: the data directory, used by one process at a time; [`disk`]: its free space
+//! * [`background`]: starts a confirmed project on demand, and stops it
 //! * [`setup`]: the setup that is resolved before any process starts
 //! * [`identities`]: the principals of a new control plane
 //! * [`addresses`]: keeps addresses stable across restarts
@@ -23,6 +24,7 @@
 
 pub mod addresses;
 pub mod args;
+pub mod background;
 pub mod bootstrap;
 pub mod bridges;
 pub mod broker;

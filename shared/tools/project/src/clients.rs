@@ -7,7 +7,7 @@
 
 pub(crate) mod conversion;
 pub mod originals;
-mod secrets;
+pub(crate) mod secrets;
 mod template;
 
 use std::{

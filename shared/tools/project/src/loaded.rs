@@ -7,7 +7,8 @@ use std::{
 
 use anyhow::Context as _;
 use client::failure::Failure;
-use contracts::{bundle::Bundle, ids::SkillKey};
+use contracts::{bundle::Bundle, canonical::Digest, ids::SkillKey};
+use serde::{Deserialize, Serialize};
 
 use crate::{
     bundle_directory,
@@ -31,6 +32,15 @@ pub struct Project {
     pub empty_values: Vec<Problem>,
     /// The version that this copy was edited from, if another one is active. The edit does not remove what that one added.
     pub base: Option<Record>,
+    /// The tools that were removed from `file`, so that the others can be applied without them.
+    pub unavailable: BTreeMap<SkillKey, Unavailable>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Unavailable {
+    /// Identifies the entry that has failed.
+    pub entry: Digest,
+    pub error: String,
 }
 
 impl Project {
@@ -57,6 +67,7 @@ impl Project {
             root,
             empty_values,
             base: None,
+            unavailable: BTreeMap::new(),
         };
         let entries = project.entries().filter_map(|it| it.validate().err());
         let is_unfinished = |problem: &Problem| {
@@ -78,6 +89,23 @@ impl Project {
         } else {
             Err(project.source.failure(&problems))
         }
+    }
+
+    /// Continues without a tool and its examples. It is not installed, so nothing can call it.
+    pub fn set_aside(&mut self, name: &SkillKey, error: String) {
+        let Some(entry) = self
+            .entries()
+            .find(|it| it.name == name)
+            .map(|it| it.digest())
+        else {
+            return;
+        };
+        self.file.tools.remove(name);
+        self.file
+            .examples
+            .retain(|it| rules::scope::split(&it.call).0 != name.as_str());
+        self.unavailable
+            .insert(name.clone(), Unavailable { entry, error });
     }
 
     /// Fails if a rule has an empty value.
@@ -139,9 +167,9 @@ impl Project {
 
     /// Writes the lock file if its content has changed. Returns whether it has.
     pub fn write_lock(&mut self) -> Result<bool, Failure> {
-        self.lock
-            .tools
-            .retain(|name, _| self.file.tools.contains_key(name));
+        self.lock.tools.retain(|name, _| {
+            self.file.tools.contains_key(name) || self.unavailable.contains_key(name)
+        });
         let path = lock_path(&self.source.path);
         if Lock::read(&path).is_ok_and(|it| it == self.lock) {
             return Ok(false);

@@ -229,6 +229,16 @@ pub(crate) fn known_skills(
             }
         }
     }
+    for name in project.unavailable.keys() {
+        let skill = Skill {
+            key: name.clone(),
+            name: name.clone(),
+            paths: rules::paths::Paths::default(),
+            is_pinned: true,
+            actions: Vec::new(),
+        };
+        known.insert(name.clone(), skill);
+    }
     let managed: BTreeSet<SkillKey> = known.keys().chain(earlier.skills()).cloned().collect();
     let installed = workspace.actions.iter();
     add_installed(

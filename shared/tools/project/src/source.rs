@@ -30,14 +30,8 @@ impl Source {
     pub fn read(path: &Path) -> Result<Self, Failure> {
         let shown = path.display();
         let Ok(metadata) = path.metadata() else {
-            let advice = match client::context::enclosing_project() {
-                Some(root) if path == Path::new(crate::FILE_NAME) => {
-                    format!("run this command in `{}`", root.display())
-                }
-                Some(_) | None => "create it with `controlplane init`".to_owned(),
-            };
             return Err(Failure::Usage(format!(
-                "`{shown}` does not exist: {advice}"
+                "`{shown}` does not exist: create it with `controlplane init`"
             )));
         };
         if metadata.len() > BYTES_MAX {

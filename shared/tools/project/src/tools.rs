@@ -297,6 +297,11 @@ impl Entry<'_> {
             personal: tool.personal.clone(),
             tls: tool.tls.clone(),
             private: tool.private || is_private,
+            embedded_secrets: tool
+                .url
+                .iter()
+                .flat_map(|it| variables::embedded_secrets(it, self.root))
+                .collect(),
         };
         if self.signs_in(&remote) {
             remote.stored_credential = Some(self.name.to_string());

@@ -2,9 +2,11 @@
 
 use std::path::Path;
 
-use bridge::file::{SecretFile, SecretVariable, Setting};
+use bridge::file::{HeldSecret, SecretFile, SecretVariable, Setting};
 use serde_json::Value;
 use url::Url;
+
+use crate::clients::secrets;
 
 const HIDDEN: &str = "[secret]";
 const TOKEN_BYTES_MIN: usize = 20;
@@ -126,6 +128,29 @@ pub fn setting(name: &str, text: &str, root: &Path) -> Result<Setting, String> {
         return reference.setting(root);
     }
     Ok(Setting::Text(value))
+}
+
+/// Returns the secrets that the references in an argument or an address expand to. A server may echo only a part of one,
+/// such as the password in a connection string.
+pub fn embedded_secrets(mut text: &str, root: &Path) -> Vec<HeldSecret> {
+    let mut found = Vec::new();
+    while let Some(reference) = Reference::find(text) {
+        if let Ok(Ok((_, value))) = reference.setting(root).as_ref().map(Setting::parts) {
+            let is_file = reference.name.starts_with("file:");
+            // A file can also contain a setting, such as an address, which masking would corrupt.
+            let name = reference.name.rsplit(['/', '.']).next().unwrap_or_default();
+            if is_secret(name, &value) || (is_file && secrets::contains_secret("", &value)) {
+                found.extend(secrets::inside(&value));
+                found.push(value);
+            }
+        }
+        text = reference.rest;
+    }
+    let hold = |value| HeldSecret {
+        value,
+        prefix: String::new(),
+    };
+    found.into_iter().map(hold).collect()
 }
 
 /// Hides the literal secrets in an entry, because the output of CI is often public.

@@ -6,6 +6,7 @@ use contracts::{canonical::Digest, ids::ActionName};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use super::HeldSecret;
 use super::{Personal, Remote, Setting, is_false};
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
@@ -117,6 +118,10 @@ pub struct Process {
     /// The variable that receives each user's own API key.
     #[serde(default, skip_serializing_if = "Personal::is_off")]
     pub personal: Personal,
+    /// The secrets inside `command`, which are masked in results. No file can specify them.
+    #[serde(skip)]
+    #[schemars(skip)]
+    pub embedded_secrets: Vec<HeldSecret>,
 }
 
 /// The request that an action sends.

@@ -7,6 +7,7 @@ use outbound_auth::oauth::OAuth;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use super::HeldSecret;
 use super::{Personal, SignIn, is_false};
 
 /// An HTTP server and the credentials for it.
@@ -35,6 +36,10 @@ pub struct Remote {
     /// Whether the server and its token endpoint may have private addresses, such as `10.0.0.7`.
     #[serde(default, skip_serializing_if = "is_false")]
     pub private: bool,
+    /// The secrets inside `url`, which are masked in results. No file can specify them.
+    #[serde(skip)]
+    #[schemars(skip)]
+    pub embedded_secrets: Vec<HeldSecret>,
 }
 
 /// The source of the `Authorization` header.

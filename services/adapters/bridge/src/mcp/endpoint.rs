@@ -98,6 +98,9 @@ impl Endpoint {
         let Kind::Process(process, secrets) = &self.kind else {
             return Ok(Environment::new());
         };
+        for secret in &process.embedded_secrets {
+            secrets.register(&secret.value);
+        }
         let settings = process.environment.iter();
         settings
             .map(|(name, setting)| Ok((name.clone(), secrets.resolve(setting)?)))

@@ -77,6 +77,9 @@ impl CredentialSource {
             return Err(BridgeFileError::AuthConflict);
         }
         let secrets = Secrets::default();
+        for secret in &remote.embedded_secrets {
+            secrets.register(&secret.value);
+        }
         let oauth = match &remote.auth {
             Some(Auth::OAuth(oauth)) => {
                 let server = Server::new(&oauth.token_url, options)?;

@@ -36,6 +36,7 @@ impl Faulty {
             directory: None,
             personal: bridge::file::Personal::default(),
             environment: std::collections::BTreeMap::new(),
+            embedded_secrets: Vec::new(),
         });
         let offered = import::discover(server, import::Timeouts::default())
             .await

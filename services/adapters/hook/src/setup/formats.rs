@@ -12,6 +12,7 @@ use crate::{BLOCK, Options, Program};
 
 /// How much later than the hook's own deadline the agent times out, in seconds.
 const TIMEOUT_MARGIN_S: u64 = 15;
+const _: () = assert!(crate::START_TIMEOUT.as_secs() < TIMEOUT_MARGIN_S);
 
 const FAILURE: &str = "The control plane hook failed, so the call was blocked.";
 

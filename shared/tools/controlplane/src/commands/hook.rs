@@ -63,18 +63,31 @@ pub async fn run(command: Command, global: &GlobalArgs) -> Result<ExitCode, Fail
         } => {
             // With `-p` and in the SDKs, a program answers the prompts, or nobody does.
             let has_user = !entrypoint.is_some_and(|it| it.starts_with("sdk"));
-            return Ok(handle(Program::ClaudeCode, has_user, &options, global).await);
+            return Ok(start_and_handle(Program::ClaudeCode, has_user, &options, global).await);
         }
-        Command::Codex(options) => return Ok(handle(Program::Codex, true, &options, global).await),
+        Command::Codex(options) => {
+            return Ok(start_and_handle(Program::Codex, true, &options, global).await);
+        }
         Command::Cursor(options) => {
-            return Ok(handle(Program::Cursor, true, &options, global).await);
+            return Ok(start_and_handle(Program::Cursor, true, &options, global).await);
         }
         Command::Gemini(options) => {
-            return Ok(handle(Program::Gemini, true, &options, global).await);
+            return Ok(start_and_handle(Program::Gemini, true, &options, global).await);
         }
         Command::Copilot(options) => {
-            return Ok(handle(Program::Copilot, true, &options, global).await);
+            return Ok(start_and_handle(Program::Copilot, true, &options, global).await);
         }
     }
     Ok(ExitCode::SUCCESS)
+}
+
+async fn start_and_handle(
+    program: Program,
+    has_user: bool,
+    options: &Options,
+    global: &GlobalArgs,
+) -> ExitCode {
+    // If the start fails, the hook finds the control plane unreachable, and blocks the call.
+    let _ = Box::pin(crate::on_demand::start(global, hook::START_TIMEOUT)).await;
+    handle(program, has_user, options, global).await
 }

@@ -18,7 +18,7 @@ use edge::{config::names, http::mcp::address::Address};
 use gateway::oauth::consent;
 use local::{
     listener::{TlsArgs, parse_listen_address},
-    up::identities::MCP_CLIENT,
+    up::{background::START_TIMEOUT, identities::MCP_CLIENT},
 };
 use mcp::{
     authorization::Authorization,
@@ -134,7 +134,10 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
         }
         return mcp::stdio::serve(Connection::new(move || Ok(api.clone())), wait, view).await;
     }
-    let connection = Connection::new(current_api(global.clone()));
+    let owned = global.clone();
+    let connection = Connection::new(current_api(global.clone()))
+        .with_starter(move || start_project(owned.clone()));
+    connection.start().await;
     match connection.api() {
         Ok(_) => mcp::stdio::serve(connection, wait, view).await,
         Err(failure @ Failure::Unreachable { .. }) => {
@@ -147,6 +150,13 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
                 .map_err(|_| failure)
         }
         Err(failure) => Err(failure),
+    }
+}
+
+/// The server keeps running after a failure, because its client would not start it again.
+async fn start_project(global: GlobalArgs) {
+    if let Err(failure) = crate::on_demand::start(&global, START_TIMEOUT).await {
+        global.screen().failure(&failure);
     }
 }
 

@@ -1,21 +1,27 @@
 //! `up`: runs a complete control plane on this machine.
 //!
 //! * `announcements`: tells the user about each call that starts to wait
+//! * `attachment`: follows a control plane that runs in the background
 
 mod announcements;
+mod attachment;
 
-use std::path::{Path, PathBuf};
+use std::{
+    io::{self, IsTerminal as _},
+    path::{Path, PathBuf},
+};
 
 use client::{
-    context::{AGENT_HOST, DEFAULT_FILE, DESKTOP_AGENT, HOOK_FILE},
+    context::{AGENT_HOST, DEFAULT_FILE, DESKTOP_AGENT, HOOK_FILE, enclosing_project},
     failure::Failure,
 };
 use local::up::{
     LocalControlPlane,
     args::Args,
+    background::{self, LocalProject},
     child::Children,
     connections,
-    directory::Directory,
+    directory::{Directory, Holder},
     identities::MCP_CLIENT,
     project::{Reloader, Startup, ungoverned_servers},
     runner::LocalRunner,
@@ -34,24 +40,65 @@ use crate::output::rules;
 
 pub async fn run(mut args: Args, global: &GlobalArgs) -> Result<(), Failure> {
     let screen = global.screen();
+    if let Some(root) =
+        enclosing_project().filter(|_root| args.change_nothing() && !args.data.exists())
+    {
+        screen.note("project", &root.display().to_string());
+        std::env::set_current_dir(root).map_err(anyhow::Error::new)?;
+    }
     if let Some(data) = enrolled_directory(&args, global) {
         let text = "starting the control plane that your coding agents use; for another, pass `--data DIR`";
         screen.note("data", text);
         args.data = data;
     }
     let stop = Stop::on_signals()?;
+    let project = LocalProject::with_data(&args.data, global);
+    if let Some(project) = &project
+        && !args.background
+        && Holder::of(project.data()).is_some_and(|it| it.is_in_background)
+    {
+        if args.change_nothing() {
+            return attachment::follow(project, &stop, global).await;
+        }
+        screen.note(
+            "restart",
+            "the control plane was running in the background, without these options",
+        );
+        background::stop(project.data()).await?;
+    }
+    Box::pin(serve(&args, project.as_ref(), &stop, global)).await
+}
+
+async fn serve(
+    args: &Args,
+    project: Option<&LocalProject>,
+    stop: &Stop,
+    global: &GlobalArgs,
+) -> Result<(), Failure> {
+    let screen = global.screen();
     let startup = stop
-        .run_until_stopped(Box::pin(Startup::check(&args, screen)))
+        .run_until_stopped(Box::pin(Startup::check(args, screen)))
         .await?;
     let directory = Directory::open(&args.data)?;
+    let set_ready = |is_ready| {
+        let holder = Holder {
+            pid: std::process::id(),
+            is_in_background: args.background,
+            is_ready,
+        };
+        if let Err(error) = holder.record(&directory) {
+            screen.note("warning", &format!("{error:#}"));
+        }
+    };
+    set_ready(false);
     let mut children = Children::new(screen, stop.force_token());
     let result = async {
         // Intents that were queued meanwhile must meet the current rules and tools.
         let pause = directory.pause_inboxes()?;
         let plane = stop
-            .run_until_stopped(Box::pin(start(&directory, &args, screen, &mut children)))
+            .run_until_stopped(Box::pin(start(&directory, args, screen, &mut children)))
             .await?;
-        let runner = LocalRunner::new(&directory, &args, &plane, &children);
+        let runner = LocalRunner::new(&directory, args, &plane, &children);
         let mut reloader = Reloader::new(&startup, &directory, &plane, &runner, screen)?;
         let reader = ops::log::reader_options(&plane.context)?;
         let serving = async {
@@ -62,17 +109,23 @@ pub async fn run(mut args: Args, global: &GlobalArgs) -> Result<(), Failure> {
                     screen.note("ungoverned", &line);
                 }
             }
-            print_summary(
-                &directory,
-                &plane,
-                reloader.file().is_some(),
-                plan.as_ref(),
-                global,
-            );
             let has_project = reloader.file().is_some();
+            // A script or a service manager decides itself when the control plane runs.
+            if let Some(project) = project
+                && io::stdin().is_terminal()
+                && let Err(error) = project.confirm(args)
+            {
+                screen.note("warning", &format!("it will not start automatically: {error:#}"));
+            }
+            set_ready(true);
+            if args.background {
+                screen.note("running", &plane.context.url);
+            } else {
+                print_summary(&directory, &plane, has_project, plan.as_ref(), global);
+            }
             tokio::select! {
                 never = Box::pin(reloader.run()) => never,
-                never = Box::pin(announcements::run(&plane.context, global)), if has_project => never,
+                never = Box::pin(announcements::run(&plane.context, global, args.background)), if has_project => never,
             }
         };
         let result = tokio::select! {
@@ -81,6 +134,7 @@ pub async fn run(mut args: Args, global: &GlobalArgs) -> Result<(), Failure> {
             failure = Box::pin(until_unusable(&directory, &reader, &children)) => Err(failure),
             never = Box::pin(connections::follow(&directory, &plane, &runner, screen)) => match never {},
         };
+        set_ready(false);
         reloader.stop();
         runner.stop().await;
         result

@@ -1,9 +1,9 @@
 //! The options of `up`.
 
-use std::{ffi::OsString, net::SocketAddr, path::PathBuf};
+use std::{ffi::OsString, net::Ipv4Addr, net::SocketAddr, path::Path, path::PathBuf};
 
 use client::{
-    context::{BrokerUrl, NatsTls, absolute},
+    context::{BrokerUrl, DEFAULT_FILE, NatsTls, absolute},
     failure::Failure,
 };
 use contracts::ids::{PrincipalId, WorkspaceId};
@@ -125,10 +125,50 @@ pub struct Args {
     /// Public URL, for links and MCP sign-in [default: the `--listen` address]
     #[arg(long, value_name = "URL", env = names::CONSOLE_URL, hide_env_values = true)]
     pub console_url: Option<String>,
+    /// Set by the commands that start the control plane in the background
+    #[arg(long, hide = true)]
+    pub background: bool,
     /// Publishers whose development keys are added to the policy's trusted keys, even if a policy is already
     /// active.
     #[arg(skip)]
     pub trust: Vec<String>,
+}
+
+impl Args {
+    /// Returns whether a later start without options would run the same control plane.
+    pub fn are_all_saved(&self) -> bool {
+        self.project.is_none()
+            && Path::new(DEFAULT_FILE).parent() == Some(&self.data)
+            && (self.nats_url.is_none() || self.nats_include.is_some())
+            && self.listen.is_none_or(|it| it.ip() == Ipv4Addr::LOCALHOST)
+            && self.encryption.tls_cert.is_none()
+            && self.console_url.is_none()
+            && !self.allow_private_tools
+    }
+
+    /// Returns whether the options change nothing in a control plane that is already running.
+    pub fn change_nothing(&self) -> bool {
+        let switches = [
+            self.yes,
+            self.storage.is_specified(),
+            self.listen.is_some_and(|it| it.port() != 0),
+        ];
+        let are_set = [
+            self.nats_url.is_some(),
+            self.streams.is_some(),
+            self.durability.is_some(),
+            self.store_key.is_some(),
+            self.erase_at.is_some(),
+            self.workspace.is_some(),
+            self.drafter.is_some(),
+            self.republish.is_some(),
+            self.notices.is_some(),
+            self.slack.is_some(),
+        ];
+        let has_lists =
+            !self.publishers.is_empty() || !self.dashboards.is_empty() || !self.bridges.is_empty();
+        self.are_all_saved() && !switches.contains(&true) && !are_set.contains(&true) && !has_lists
+    }
 }
 
 /// The file that enables a feature, or `off`.

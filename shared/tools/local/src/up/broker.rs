@@ -213,7 +213,12 @@ fn child_spec(
     };
     ChildSpec {
         store: Some(directory.broker()),
-        ..ChildSpec::new(directory, "nats-server", readiness, command)
+        ..ChildSpec::new(
+            directory,
+            super::directory::orphans::BROKER,
+            readiness,
+            command,
+        )
     }
 }
 

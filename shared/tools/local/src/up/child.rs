@@ -27,7 +27,7 @@ pub use self::reloader::Reloader;
 use self::supervisor::Supervisor;
 pub(crate) use self::supervisor::signal;
 use super::{
-    directory::Directory,
+    directory::{Directory, orphans::ChildLock},
     readiness::{ReadinessCheck, log_since},
 };
 
@@ -59,6 +59,7 @@ const TAIL_LINES: usize = 12;
 pub struct ChildSpec {
     pub name: String,
     pub log: PathBuf,
+    pub lock: ChildLock,
     /// Builds the command. Called before each start, so that a restarted child can reuse the address of its
     /// previous run.
     pub command: Box<dyn Fn() -> Command + Send + Sync>,
@@ -85,6 +86,7 @@ impl ChildSpec {
         Self {
             name: name.to_owned(),
             log: directory.log(name),
+            lock: ChildLock::new(&directory.run(), name),
             command: Box::new(command),
             readiness,
             store: None,

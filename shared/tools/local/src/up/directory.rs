@@ -1,5 +1,7 @@
 //! The data directory of one control plane. It is private to its owner and used by one process at a time.
 
+mod holder;
+pub(super) mod orphans;
 mod settings;
 
 use std::{
@@ -19,8 +21,8 @@ use client::{
 };
 use ops::users::Passwords;
 
-pub use self::settings::Settings;
 use self::settings::is_newer;
+pub use self::{holder::Holder, settings::Settings};
 use super::disk;
 
 /// An example plan. It uses `echo`, which is built into every executor.
@@ -36,6 +38,8 @@ pub(super) const STORE: &str = "broker/data";
 
 pub(super) const ADDRESSES: &str = "addresses.json";
 const LOCK: &str = "lock";
+const LOCK_RETRIES: u32 = 10;
+const LOCK_RETRY_AFTER: std::time::Duration = std::time::Duration::from_millis(10);
 pub(super) const CONNECTIONS: &str = "connections";
 pub(super) const PROJECT: &str = "project";
 pub(super) const RUN: &str = "run";
@@ -110,8 +114,7 @@ impl Directory {
 
     /// Returns whether a process is using the directory.
     pub fn is_in_use(path: &Path) -> bool {
-        File::open(path.join(LOCK))
-            .is_ok_and(|it| matches!(it.try_lock(), Err(TryLockError::WouldBlock)))
+        is_locked(&path.join(LOCK))
     }
 
     fn prepare(path: &Path) -> Result<Self, Failure> {
@@ -136,6 +139,7 @@ impl Directory {
         ] {
             make_private(&subdirectory)?;
         }
+        orphans::stop(&directory.run())?;
         // Stale addresses from an earlier run would be mistaken for this run's.
         directory
             .clear_run(&["address", "ports", "pause", SOCKET])
@@ -417,7 +421,15 @@ fn lock(path: &Path) -> Result<File, Failure> {
         .mode(0o600)
         .open(path)
         .with_context(|| format!("cannot open `{}`", path.display()))?;
-    match file.try_lock() {
+    let mut locked = file.try_lock();
+    // Another command holds the lock for a moment to check whether it is free.
+    for _ in 0..LOCK_RETRIES {
+        if matches!(locked, Err(TryLockError::WouldBlock)) {
+            std::thread::sleep(LOCK_RETRY_AFTER);
+            locked = file.try_lock();
+        }
+    }
+    match locked {
         Ok(()) => {
             let written = file
                 .set_len(0)
@@ -439,4 +451,8 @@ fn lock(path: &Path) -> Result<File, Failure> {
             .context(format!("cannot lock `{}`", path.display()))
             .into()),
     }
+}
+
+fn is_locked(path: &Path) -> bool {
+    File::open(path).is_ok_and(|it| matches!(it.try_lock_shared(), Err(TryLockError::WouldBlock)))
 }

@@ -4,6 +4,7 @@
 //! * [`prepared`]: everything that an edit needs, checked before anything changes
 //! * `confirmation`: asks a person before an edit loosens anything; `answer`: reads their answer in the terminal
 //! * [`host`]: the local key and tokens; `relocation`: a project after a restore
+//! * `unavailable`: the tools that failed at the first start
 //! * `schedules`: those edited while `up` was stopped
 //! * `watch`: detects edits; [`status`]: the outcome of the last one; `applied`: the last version that took effect
 
@@ -17,6 +18,7 @@ pub(super) mod relocation;
 pub(super) mod schedules;
 pub mod sign_in;
 pub mod status;
+mod unavailable;
 pub mod watch;
 
 use std::{
@@ -111,10 +113,17 @@ impl Startup {
         watch.mark_seen();
         if is_wanted && (is_new || !file.exists()) {
             let mut project = Project::load(&file)?;
-            pinning::pin(&mut project, pinning::Which::Unpinned, screen).await?;
+            watch.set_referenced(watched_paths(&project));
+            unavailable::pin_available(&mut project, screen).await?;
             watch.mark_lock_seen();
             let has_own_destinations = args.notices.as_ref().is_some_and(|it| !it.is_off());
-            Prepared::new(&project, &new_workspace(), has_own_destinations)?;
+            if let Err(failure) = Prepared::new(&project, &new_workspace(), has_own_destinations) {
+                // A schedule or a channel may need a tool that was set aside.
+                for line in unavailable::describe(&project) {
+                    screen.note("warning", &line);
+                }
+                return Err(failure);
+            }
             checked = Some(project);
         }
         let consent = if is_new || args.yes {
@@ -170,6 +179,8 @@ pub struct Reloader<'a> {
     is_replaced: bool,
     /// The digest of the file when it was last read.
     text: Option<contracts::canonical::Digest>,
+    /// Describes the tools that were set aside.
+    unavailable: Vec<String>,
 }
 
 impl<'a> Reloader<'a> {
@@ -198,6 +209,7 @@ impl<'a> Reloader<'a> {
             is_restricted: false,
             is_replaced: false,
             text: None,
+            unavailable: Vec::new(),
         })
     }
 
@@ -264,7 +276,10 @@ impl<'a> Reloader<'a> {
         match Box::pin(self.apply_file(checked, consent)).await {
             Ok(plan) => {
                 self.is_restricted = false;
-                self.save_status(State::Applied, "");
+                self.save_status(State::Applied, &self.unavailable.join("\n"));
+                for line in self.unavailable.iter().flat_map(|it| it.lines()) {
+                    self.screen.note("warning", line);
+                }
                 return Some(plan);
             }
             Err(Interruption::Postponed | Interruption::Superseded) => {
@@ -297,7 +312,11 @@ impl<'a> Reloader<'a> {
         self.confirmations.withdraw().await?;
         let mut project = checked.map_or_else(|| Project::load(&self.file), Ok)?;
         self.text = Some(project.source.digest());
-        self.watch.set_referenced(watched_paths(&project));
+        if project.unavailable.is_empty() {
+            self.watch.set_referenced(watched_paths(&project));
+            unavailable::recall(&mut project, self.directory.root());
+        }
+        self.unavailable = unavailable::describe(&project);
         self.watch
             .set_code(project.function_directories().into_values().collect());
         let result = Box::pin(self.apply_project(&mut project, consent)).await;
@@ -408,6 +427,7 @@ impl<'a> Reloader<'a> {
         let data = self.directory.root();
         let planned = &prepared.plan.bundle;
         Applied::save(data, project, planned, Some(&workspace.bundle))?;
+        unavailable::save(project, data)?;
         self.apply(project, &workspace, &prepared).await?;
         Applied::save(data, project, planned, None)?;
         relocation::finish(self.directory)?;

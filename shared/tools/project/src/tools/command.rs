@@ -174,6 +174,10 @@ impl Entry<'_> {
             project: Some(self.root.to_owned()),
             environment,
             personal: self.tool.personal.clone(),
+            embedded_secrets: words
+                .iter()
+                .flat_map(|it| variables::embedded_secrets(it, self.root))
+                .collect(),
         })
     }
 }

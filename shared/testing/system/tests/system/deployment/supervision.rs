@@ -303,3 +303,33 @@ async fn batches_are_staged_in_memory_after_every_start_but_work_without_it() {
     world.stop().await;
     assert!(!link.is_symlink());
 }
+
+#[test]
+fn a_broker_that_has_outlived_its_parent_is_stopped_before_the_store_is_used() {
+    use std::os::unix::process::{CommandExt as _, ExitStatusExt as _};
+    let files = crate::world::directory();
+    let data = files.path().join("data");
+    drop(Directory::open(&data).unwrap());
+    // Without `prctl`, a child keeps running with its lock.
+    let lock = fs::File::create(data.join("run/nats-server.child")).unwrap();
+    lock.lock().unwrap();
+    let mut command = std::process::Command::new("sleep");
+    let mut orphan = command.arg("600").stdin(lock).process_group(0).spawn().unwrap();
+    drop(command);
+    fs::write(data.join("run/nats-server.child.pid"), orphan.id().to_string()).unwrap();
+    let opened = Directory::open(&data).map(drop);
+    let _ = std::process::Command::new("kill").arg(orphan.id().to_string()).output();
+    assert_eq!(orphan.wait().unwrap().signal(), Some(9));
+    opened.unwrap();
+}
+
+#[tokio::test]
+async fn down_stops_up_and_each_child_holds_a_lock_until_then() {
+    let world = World::up().await;
+    let is_held = || fs::File::open(world.path("run/nats-server.child")).unwrap().try_lock().is_err();
+    assert!(is_held());
+    assert_eq!(world.ask(&["down"])["wasRunning"], true);
+    assert!(!is_held());
+    assert!(world.process().wait(STOP_WITHIN).await.success());
+    assert_eq!(world.ask(&["down"])["wasRunning"], false);
+}

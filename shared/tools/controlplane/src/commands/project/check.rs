@@ -49,7 +49,7 @@ pub struct Args {
 /// Reads the project, and lists the tools that are not known yet.
 async fn load(args: &Args, global: &GlobalArgs) -> Result<Project, Failure> {
     let notes = global.screen().with_notes_to_stderr();
-    let file = &args.project.file;
+    let file = &args.project.existing();
     let mut project = Project::load(file)?;
     project.require_values()?;
     if let Some(name) = &args.sign_in {
@@ -81,7 +81,7 @@ async fn load(args: &Args, global: &GlobalArgs) -> Result<Project, Failure> {
 
 pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
     let screen = global.screen();
-    let file = &args.project.file;
+    let file = &args.project.existing();
     let project = Box::pin(load(&args, global)).await?;
     let live = if super::is_supervised(global, file) {
         fetch(global).await?

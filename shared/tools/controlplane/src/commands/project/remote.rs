@@ -162,7 +162,7 @@ impl Comparison {
 }
 
 pub async fn diff(args: Diff, global: &GlobalArgs) -> Result<(), Failure> {
-    let file = &args.project.file;
+    let file = &args.project.existing();
     let location = super::location_of(global, file);
     let Comparison {
         session,
@@ -207,7 +207,7 @@ struct Attempt {
 }
 
 pub async fn apply(args: Apply, global: &GlobalArgs) -> Result<(), Failure> {
-    let file = &args.project.file;
+    let file = &args.project.existing();
     if super::is_supervised(global, file) {
         let message = "`up` applies this file whenever you save it: see `controlplane status`, or select another control plane with `--context`";
         return Err(Failure::Usage(message.to_owned()));
@@ -272,7 +272,7 @@ async fn apply_all(
     attempt: &mut Attempt,
     global: &GlobalArgs,
 ) -> Result<(), Failure> {
-    let file = &args.project.file;
+    let file = &args.project.existing();
     if args.trust
         && let Some(key) = &args.key
     {

@@ -24,7 +24,7 @@ pub struct Args {
 }
 
 pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
-    let file = &args.project.file;
+    let file = &args.project.existing();
     let project = Project::load(file)?;
     let session = global.session("admin")?;
     let workspace = Workspace::fetch(&session.api, super::location_of(global, file), None).await?;

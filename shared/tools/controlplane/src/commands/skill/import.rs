@@ -333,6 +333,7 @@ async fn describe_mcp(
                     .chain(source.env.into_iter().map(variable))
                     .collect(),
                 personal: access.personal,
+                embedded_secrets: Vec::new(),
             })
         }
     };

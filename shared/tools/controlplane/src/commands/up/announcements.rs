@@ -30,6 +30,9 @@ use crate::output::approval::render_brief;
 
 const BLOCKED_STEPS: &str = "/v1/events?type=execution.step.blocked";
 
+/// The number of an execution's waiting steps among which a new one is searched.
+const STEPS_MAX: u32 = 50;
+
 const RETRY_AFTER: Duration = Duration::from_secs(5);
 
 /// The minimum time between two desktop notifications, so that a burst of calls causes only one.
@@ -40,15 +43,18 @@ const TITLE: &str = "A call is waiting for approval";
 struct Announcer<'a> {
     context: &'a Context,
     global: &'a GlobalArgs,
+    /// False if a script has started the control plane.
+    has_desktop: bool,
     notified_at: Option<Instant>,
     /// Has only the newest notification, whose process waits for a click.
     notification: JoinSet<()>,
 }
 
-pub async fn run(context: &Context, global: &GlobalArgs) -> Infallible {
+pub async fn run(context: &Context, global: &GlobalArgs, is_in_background: bool) -> Infallible {
     let mut announcer = Announcer {
         context,
         global,
+        has_desktop: is_in_background || (io::stdout().is_terminal() && !global.screen().is_json()),
         notified_at: None,
         notification: JoinSet::new(),
     };
@@ -72,15 +78,20 @@ impl Announcer<'_> {
         let mut feed = Feed::endless(&api, BLOCKED_STEPS.to_owned(), false);
         let mut last = None;
         while let Some(event) = feed.next().await? {
-            let input = json!({ "all": true, "executionId": event.string_field("executionId"), "limit": 1 });
+            let input = json!({ "all": true, "executionId": event.string_field("executionId"), "limit": STEPS_MAX });
             let waiting: ListOutput = api.call(OperationName::ApprovalList, &input).await?;
             // `up` shows its own request to confirm an edit.
             let is_edit = |it: &ApprovalSummary| {
-                it.uses
-                    .as_ref()
-                    .is_some_and(|it| is_reserved(it.key.as_str()))
+                it.step_id.as_str() == "edit"
+                    && it
+                        .uses
+                        .as_ref()
+                        .is_some_and(|it| is_reserved(it.key.as_str()))
             };
-            for item in waiting.items.iter().filter(|it| !is_edit(it)) {
+            let is_new = |it: &&ApprovalSummary| {
+                event.string_field("stepId") == Some(it.step_id.as_str()) && !is_edit(it)
+            };
+            for item in waiting.items.iter().filter(is_new) {
                 // Several steps of one plan can start to wait together.
                 let current = Some((item.execution_id, item.opened_at));
                 if std::mem::replace(&mut last, current) != current {
@@ -102,7 +113,7 @@ impl Announcer<'_> {
         let is_due = self
             .notified_at
             .is_none_or(|it| it.elapsed() >= NOTIFICATION_INTERVAL);
-        if is_due && !screen.is_json() && io::stdout().is_terminal() {
+        if is_due && self.has_desktop {
             self.notified_at = Some(Instant::now());
             self.notification = JoinSet::new();
             // Other users can see a process's arguments, and a locked screen shows the text, so it has no inputs.

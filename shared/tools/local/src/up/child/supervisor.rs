@@ -209,7 +209,7 @@ fn spawn(spec: &ChildSpec) -> io::Result<(tokio::process::Child, Option<BrokerOu
     };
     let mut command = (spec.command)();
     command
-        .stdin(Stdio::null())
+        .stdin(spec.lock.acquire().map_or_else(|_| Stdio::null(), Stdio::from))
         .stdout(stdout)
         .stderr(stderr)
         // Use a separate process group, so that Ctrl-C reaches only this process, which stops its children in
@@ -218,6 +218,10 @@ fn spawn(spec: &ChildSpec) -> io::Result<(tokio::process::Child, Option<BrokerOu
         .kill_on_drop(true);
     die_with_parent(&mut command);
     let mut process = command.spawn()?;
+    if let Some(pid) = process.id() {
+        // On a full disk, the child is still useful.
+        let _ = spec.lock.record(pid);
+    }
     let output = process.stderr.take().map(|it| BrokerOutput::copy(it, log));
     if let Some(stdout) = process.stdout.take()
         && let Some(reports) = &spec.reports
@@ -239,7 +243,7 @@ async fn forward_lines(stdout: ChildStdout, reports: mpsc::Sender<String>) {
 pub(crate) fn signal(pid: Option<u32>, signal: libc::c_int) {
     let pid = pid.and_then(|pid| libc::pid_t::try_from(pid).ok());
     if let Some(pid) = pid {
-        // SAFETY: the callers stop using a pid when its child is reaped, so the pid cannot have been reused.
+        // SAFETY: the function accesses no memory of this process.
         unsafe { libc::kill(pid, signal) };
     }
 }

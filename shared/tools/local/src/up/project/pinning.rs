@@ -27,8 +27,32 @@ pub enum Which {
     All,
 }
 
-/// Starts the servers. What succeeds is saved even if a later server fails.
+/// Starts the servers. What succeeds is saved even if another server fails.
 pub async fn pin(project: &mut Project, which: Which, screen: Screen) -> Result<(), Failure> {
+    let failures = pin_each(project, which, screen).await?;
+    if failures.is_empty() {
+        return Ok(());
+    }
+    Err(combine(failures.into_values()))
+}
+
+/// A single failure keeps its exit code.
+pub(super) fn combine(failures: impl Iterator<Item = Failure>) -> Failure {
+    let join = |all: Failure, next: Failure| {
+        Failure::Unsuccessful(format!("{}\n{}", all.chain(), next.chain()))
+    };
+    failures
+        .reduce(join)
+        .unwrap_or_else(|| unreachable!("there is at least one failure"))
+}
+
+/// Returns the failure of each tool that could not be listed.
+pub(super) async fn pin_each(
+    project: &mut Project,
+    which: Which,
+    screen: Screen,
+) -> Result<BTreeMap<SkillKey, Failure>, Failure> {
+    let mut failures = BTreeMap::new();
     let entries = project.entries().filter(|it| {
         // The manifest of a function project follows its code instead.
         !it.is_pinned()
@@ -41,17 +65,17 @@ pub async fn pin(project: &mut Project, which: Which, screen: Screen) -> Result<
     let mut is_written = false;
     for name in &names {
         screen.note("tools", &format!("asking `{name}` for its tools"));
-        if let Some(directory) = project
-            .file
-            .tools
-            .get(name)
-            .and_then(|it| it.functions.as_ref())
-        {
-            describe_functions(&project.root.join(directory), screen).await?;
-            continue;
+        let tool = project.file.tools.get(name);
+        let pinned = match tool.and_then(|it| it.functions.as_ref()) {
+            Some(directory) => describe_functions(&project.root.join(directory), screen).await,
+            None => Box::pin(pin_server(project, name, When::IfNeeded, screen)).await,
+        };
+        if let Err(failure) = pinned {
+            failures.insert(name.clone(), failure);
         }
-        Box::pin(pin_server(project, name, When::IfNeeded, screen)).await?;
-        is_written |= project.write_lock()?;
+        if !failures.contains_key(name) && project.lock.tools.contains_key(name) {
+            is_written |= project.write_lock()?;
+        }
     }
     if is_written {
         let lock = lock_path(&project.source.path);
@@ -63,7 +87,7 @@ pub async fn pin(project: &mut Project, which: Which, screen: Screen) -> Result<
             ),
         );
     }
-    Ok(())
+    Ok(failures)
 }
 
 /// Replaces the shared sign-in of a tool. Tools that are already pinned stay as they are.

@@ -245,3 +245,17 @@ async fn an_mcp_tool_passes_only_if_its_entry_leads_to_this_control_plane() {
         assert_eq!(result == "ran", passes, "{file}: {result}");
     }
 }
+
+#[tokio::test]
+async fn the_usual_name_of_the_control_plane_proves_nothing() {
+    let agent = Agent::start("Refund the order").await;
+    let call = || agent.call("mcp__control-plane__shop__refund", &json!({}));
+    assert_ne!(call(), "ran");
+    let context = crate::cli::read_json(agent.world.path("context.json"));
+    let own = context["url"].as_str().unwrap();
+    for (url, passes) in [(format!("{own}/mcp"), true), (format!("{own}.example/mcp"), false)] {
+        let file = json!({ "mcpServers": { "control-plane": { "type": "http", "url": url } } });
+        fs::write(agent.project.join(".mcp.json"), file.to_string()).unwrap();
+        assert_eq!(call() == "ran", passes, "{url}");
+    }
+}
