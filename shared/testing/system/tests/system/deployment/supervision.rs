@@ -314,11 +314,22 @@ fn a_broker_that_has_outlived_its_parent_is_stopped_before_the_store_is_used() {
     let lock = fs::File::create(data.join("run/nats-server.child")).unwrap();
     lock.lock().unwrap();
     let mut command = std::process::Command::new("sleep");
-    let mut orphan = command.arg("600").stdin(lock).process_group(0).spawn().unwrap();
+    let mut orphan = command
+        .arg("600")
+        .stdin(lock)
+        .process_group(0)
+        .spawn()
+        .unwrap();
     drop(command);
-    fs::write(data.join("run/nats-server.child.pid"), orphan.id().to_string()).unwrap();
+    fs::write(
+        data.join("run/nats-server.child.pid"),
+        orphan.id().to_string(),
+    )
+    .unwrap();
     let opened = Directory::open(&data).map(drop);
-    let _ = std::process::Command::new("kill").arg(orphan.id().to_string()).output();
+    let _ = std::process::Command::new("kill")
+        .arg(orphan.id().to_string())
+        .output();
     assert_eq!(orphan.wait().unwrap().signal(), Some(9));
     opened.unwrap();
 }
@@ -326,7 +337,12 @@ fn a_broker_that_has_outlived_its_parent_is_stopped_before_the_store_is_used() {
 #[tokio::test]
 async fn down_stops_up_and_each_child_holds_a_lock_until_then() {
     let world = World::up().await;
-    let is_held = || fs::File::open(world.path("run/nats-server.child")).unwrap().try_lock().is_err();
+    let is_held = || {
+        fs::File::open(world.path("run/nats-server.child"))
+            .unwrap()
+            .try_lock()
+            .is_err()
+    };
     assert!(is_held());
     assert_eq!(world.ask(&["down"])["wasRunning"], true);
     assert!(!is_held());

@@ -24,7 +24,7 @@ const FILE: &str = "project-unavailable.json";
 /// Lists the tools of each new server, and sets aside those that fail. Fails if no tool remains.
 pub async fn pin_available(project: &mut Project, screen: Screen) -> Result<(), Failure> {
     let mut failures = pinning::pin_each(project, pinning::Which::Unpinned, screen).await?;
-    for entry in project.entries().filter(|it| it.is_pinned()) {
+    for entry in project.entries().filter(Entry::is_pinned) {
         if let Some(failure) = missing_setting(project, entry) {
             failures.insert(entry.name.clone(), failure);
         }

@@ -253,7 +253,10 @@ async fn the_usual_name_of_the_control_plane_proves_nothing() {
     assert_ne!(call(), "ran");
     let context = crate::cli::read_json(agent.world.path("context.json"));
     let own = context["url"].as_str().unwrap();
-    for (url, passes) in [(format!("{own}/mcp"), true), (format!("{own}.example/mcp"), false)] {
+    for (url, passes) in [
+        (format!("{own}/mcp"), true),
+        (format!("{own}.example/mcp"), false),
+    ] {
         let file = json!({ "mcpServers": { "control-plane": { "type": "http", "url": url } } });
         fs::write(agent.project.join(".mcp.json"), file.to_string()).unwrap();
         assert_eq!(call() == "ran", passes, "{url}");
