@@ -4,6 +4,7 @@ wrote. Exit code 0: the check passed; 1: it failed.
 """
 
 import contextlib
+import fcntl
 import json
 import os
 import pty
@@ -147,7 +148,9 @@ class Week(Check):
     def crash(self) -> None:
         pid = self.pid()
         os.kill(pid, signal.SIGKILL)
-        self.until(lambda: self.run("controlplane", "log") and self.pid() != pid, "another start")
+        self.await_exit()
+        self.run("controlplane", "log")
+        expect(self.pid() != pid, "the command has not started the control plane")
         self.expect_stock("shop")
         self.run("controlplane", "replay", "--all")
 
@@ -156,16 +159,31 @@ class Week(Check):
         self.root = self.home / "clone"
         shutil.copytree(self.project, self.root)
         self.expect_stopped("in a copy that nobody has confirmed")
+        shutil.rmtree(self.root / ".control-plane-private")
+        self.run("controlplane", "init")
+        ignore = self.root / ".control-plane-private/.gitignore"
+        expect(ignore.exists(), "git would get the secret that `init` requests in a clone")
         self.root = self.project
 
     def interrupt_background(self) -> None:
         os.kill(self.pid(), signal.SIGTERM)
-        log = self.project / ".control-plane/logs/up.log"
-        self.until(lambda: "all processes have exited" in log.read_text(), "the stop")
+        self.await_exit()
+
+    def await_exit(self) -> None:
+        def is_free() -> bool:
+            with (self.project / ".control-plane/lock").open() as lock, contextlib.suppress(BlockingIOError):
+                fcntl.flock(lock, fcntl.LOCK_SH | fcntl.LOCK_NB)
+                return True
+            return False
+
+        self.until(is_free, "the control plane to exit")
 
     def rename(self) -> None:
-        self.root = self.project = self.project.rename(self.home / "store")
         self.expect_stock("notes")
+        self.root = self.project = self.project.rename(self.home / "store")
+        self.await_exit()
+        self.expect_stock("notes")
+        self.run("controlplane", "replay", "--all")
 
     def leave(self) -> None:
         expect(self.command("down")["wasRunning"], "`down` has found no control plane")
@@ -188,7 +206,7 @@ def main() -> int:
             ("a new server is reported, and then governed", week.add_a_server),
             ("a command starts it after `kill -9`", week.crash),
             ("a copy does not start", week.copy),
-            ("the renamed project does", week.rename),
+            ("a project that is renamed while it runs starts again", week.rename),
             ("`down` keeps it stopped, and the servers work without it", week.leave),
         ]
         try:

@@ -47,3 +47,18 @@ pub fn read_json<T: DeserializeOwned>(file: &Path) -> anyhow::Result<Option<T>> 
         .transpose()
         .with_context(|| format!("cannot parse `{}`", file.display()))
 }
+
+/// Creates a project's directory for secrets, which git ignores because of a file inside it. A clone has neither.
+pub fn create_private_directory(root: &Path) -> std::io::Result<()> {
+    use std::os::unix::fs::DirBuilderExt as _;
+    let directory = root.join(crate::context::PRIVATE_DIRECTORY);
+    fs::DirBuilder::new()
+        .recursive(true)
+        .mode(0o700)
+        .create(&directory)?;
+    let ignore = directory.join(".gitignore");
+    if ignore.exists() {
+        return Ok(());
+    }
+    fs::write(ignore, "*\n")
+}

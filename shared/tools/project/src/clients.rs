@@ -59,12 +59,11 @@ impl Found {
         found
     }
 
-    /// Returns whether a file in the project lists servers, or may do so.
+    /// Returns whether the project lists servers, or may do so: in its own file, or in its section of the user's.
     pub fn has_project_list(&self) -> bool {
-        self.configurations
-            .iter()
-            .any(|it| it.is_in_project && it.has_list)
-            || self.unreadable.iter().any(|it| it.is_in_project)
+        self.configurations.iter().any(|it| {
+            (it.is_in_project && it.has_list) || it.servers.iter().any(|it| !it.is_user_wide)
+        }) || self.unreadable.iter().any(|it| it.is_in_project)
     }
 
     pub fn only(configuration: Configuration) -> Self {

@@ -187,6 +187,18 @@ impl Project {
         files.chain(variables).collect()
     }
 
+    /// Makes git ignore the secrets that the user of a clone is about to add. A read-only copy needs no protection.
+    pub fn protect_secrets(&self) {
+        let directory = self.root.join(crate::PRIVATE_DIRECTORY);
+        if self
+            .tool_secret_files()
+            .iter()
+            .any(|it| it.starts_with(&directory))
+        {
+            let _ = client::secrets::create_private_directory(&self.root);
+        }
+    }
+
     /// Returns the files and directories that the project reads, other than its own two.
     pub fn referenced_paths(&self) -> Vec<PathBuf> {
         let documents = self

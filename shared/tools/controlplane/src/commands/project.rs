@@ -14,16 +14,18 @@ pub mod suggest;
 
 use std::{
     collections::BTreeMap,
-    fs::{self, DirBuilder, File},
+    fs::File,
     io::Write as _,
-    os::unix::fs::DirBuilderExt as _,
     path::{Path, PathBuf},
 };
 
 use anyhow::Context as _;
-use client::{failure::Failure, secrets::write_private};
+use client::{
+    failure::Failure,
+    secrets::{create_private_directory, write_private},
+};
 use local::up::project::{absolute, status::Saved};
-use project::{PRIVATE_DIRECTORY, workspace::Location};
+use project::workspace::Location;
 use terminal::session::GlobalArgs;
 
 /// Returns whether the selected control plane is an `up` that applies this file itself.
@@ -54,13 +56,8 @@ fn write_private_files(
     root: &Path,
     files: &BTreeMap<PathBuf, impl AsRef<[u8]>>,
 ) -> anyhow::Result<()> {
-    let directory = root.join(PRIVATE_DIRECTORY);
     for (path, content) in files {
-        let created = DirBuilder::new()
-            .recursive(true)
-            .mode(0o700)
-            .create(&directory);
-        let written = created.and_then(|()| fs::write(directory.join(".gitignore"), "*\n"));
+        let written = create_private_directory(root);
         let written = written.and_then(|()| write_private(&root.join(path), content.as_ref()));
         written.with_context(|| format!("cannot write `{}`", path.display()))?;
     }

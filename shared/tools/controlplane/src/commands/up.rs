@@ -130,6 +130,7 @@ async fn serve(
         };
         let result = tokio::select! {
             () = stop.wait() => Ok(()),
+            failure = background::until_abandoned(&directory), if args.background => Err(failure),
             never = Box::pin(serving) => match never {},
             failure = Box::pin(until_unusable(&directory, &reader, &children)) => Err(failure),
             never = Box::pin(connections::follow(&directory, &plane, &runner, screen)) => match never {},

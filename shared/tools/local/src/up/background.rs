@@ -41,6 +41,8 @@ const STOP_TIMEOUT: Duration = Duration::from_mins(2);
 /// Another process's state can only be polled.
 const CHECK_INTERVAL: Duration = Duration::from_millis(50);
 
+const ABANDONMENT_INTERVAL: Duration = Duration::from_secs(1);
+
 const ERROR_LINES_MAX: usize = 12;
 
 /// The control plane in a project's default data directory.
@@ -223,6 +225,17 @@ pub async fn stop(data: &Path) -> Result<bool, Failure> {
         ))
     })?;
     Ok(true)
+}
+
+/// Waits until the data directory has been deleted or moved. No command could find its control plane to stop it.
+pub async fn until_abandoned(directory: &Directory) -> Failure {
+    while Holder::of(directory.root()).is_some_and(|it| it.pid == std::process::id()) {
+        sleep(ABANDONMENT_INTERVAL).await;
+    }
+    Failure::Unsuccessful(format!(
+        "`{}` has been deleted or moved",
+        directory.root().display()
+    ))
 }
 
 fn open_private(path: &Path) -> anyhow::Result<File> {

@@ -113,6 +113,7 @@ impl Startup {
         watch.mark_seen();
         if is_wanted && (is_new || !file.exists()) {
             let mut project = Project::load(&file)?;
+            project.protect_secrets();
             watch.set_referenced(watched_paths(&project));
             unavailable::pin_available(&mut project, screen).await?;
             watch.mark_lock_seen();
@@ -311,6 +312,7 @@ impl<'a> Reloader<'a> {
         self.is_restricted = false;
         self.confirmations.withdraw().await?;
         let mut project = checked.map_or_else(|| Project::load(&self.file), Ok)?;
+        project.protect_secrets();
         self.text = Some(project.source.digest());
         if project.unavailable.is_empty() {
             self.watch.set_referenced(watched_paths(&project));

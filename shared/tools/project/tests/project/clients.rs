@@ -337,7 +337,7 @@ fn the_users_servers_are_taken_over_only_by_a_project_without_its_own() {
     let server = |name: &str| json!({ "mcpServers": { name: { "command": name } } });
     let root = machine.site().root.to_str().unwrap();
     let mut user = server("everywhere");
-    user["projects"] = json!({ root: server("own"), "/other": server("other") });
+    user["projects"] = json!({ "/other": server("other") });
     machine.home.write(".claude.json", user.to_string());
     machine
         .home
@@ -348,7 +348,10 @@ fn the_users_servers_are_taken_over_only_by_a_project_without_its_own() {
         let tools = Adoption::of(&found, &Tools::new(), machine.site().root).tools;
         tools.keys().map(ToString::to_string).collect::<Vec<_>>()
     };
-    assert_eq!(names(), ["everywhere", "gemini", "own"]);
+    assert_eq!(names(), ["everywhere", "gemini"]);
+    user["projects"][root] = server("own");
+    machine.home.write(".claude.json", user.to_string());
+    assert_eq!(names(), ["own"]);
     machine
         .project
         .write(".cursor/mcp.json", server("shared").to_string());

@@ -153,8 +153,11 @@ impl Init<'_> {
             );
             self.screen.note("restored", &text);
         }
-        let project = Project::load(&self.args.project.file);
-        let mut missing = project.map(|it| it.tool_secret_files()).unwrap_or_default();
+        let Ok(project) = Project::load(&self.args.project.file) else {
+            return Ok(());
+        };
+        project.protect_secrets();
+        let mut missing = project.tool_secret_files();
         missing.retain(|it| !it.exists());
         for file in missing {
             let text = format!(

@@ -20,7 +20,7 @@ pub async fn follow(
     let screen = global.screen();
     let path = project.log();
     let mut log = File::open(&path).with_context(|| format!("cannot read `{}`", path.display()))?;
-    let text = "the control plane is running in the background: Ctrl-C leaves it running, and `controlplane down` stops it";
+    let text = "the control plane is running in the background: Ctrl-C leaves it running, and `controlplane down` stops it; to give it the variables of this shell, run `down` and then `up`";
     screen.note("attached", text);
     let mut unread = Vec::new();
     loop {
