@@ -159,10 +159,11 @@ class Week(Check):
         self.root = self.home / "clone"
         shutil.copytree(self.project, self.root)
         self.expect_stopped("in a copy that nobody has confirmed")
-        shutil.rmtree(self.root / ".control-plane-private")
-        self.run("controlplane", "init")
-        ignore = self.root / ".control-plane-private/.gitignore"
-        expect(ignore.exists(), "git would get the secret that `init` requests in a clone")
+        private = self.root / ".control-plane-private"
+        for command in (["controlplane", "init"], ["controlplane", "check"]):
+            shutil.rmtree(private)
+            subprocess.run(command, cwd=self.root, env=self.env, capture_output=True, timeout=WITHIN_S, check=False)
+            expect((private / ".gitignore").exists(), f"git would get the secret that `{command[1]}` requests")
         self.root = self.project
 
     def interrupt_background(self) -> None:

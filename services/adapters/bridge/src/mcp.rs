@@ -457,8 +457,8 @@ fn tool_changed_failure(tool: &str, is_listed: bool) -> Failure {
         "no longer exists on its server"
     };
     let message = format!(
-        "the tool `{tool}` {problem}: run `controlplane check --update` in its project, or else `controlplane skill import mcp` again, \
-         review and install the new version, and then retry the call"
+        "the tool `{tool}` {problem}: review and install the new version with `controlplane check --update` (without a \
+         project file, `controlplane skill import mcp`), and then retry the call"
     );
     Failure::of(StepError::ToolChanged, message)
 }

@@ -57,7 +57,8 @@ pub fn create_private_directory(root: &Path) -> std::io::Result<()> {
         .mode(0o700)
         .create(&directory)?;
     let ignore = directory.join(".gitignore");
-    if ignore.exists() {
+    // A write that was interrupted leaves it empty.
+    if ignore.metadata().is_ok_and(|it| it.len() > 0) {
         return Ok(());
     }
     fs::write(ignore, "*\n")

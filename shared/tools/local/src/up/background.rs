@@ -229,7 +229,7 @@ pub async fn stop(data: &Path) -> Result<bool, Failure> {
 
 /// Waits until the data directory has been deleted or moved. No command could find its control plane to stop it.
 pub async fn until_abandoned(directory: &Directory) -> Failure {
-    while Holder::of(directory.root()).is_some_and(|it| it.pid == std::process::id()) {
+    while !directory.is_gone() {
         sleep(ABANDONMENT_INTERVAL).await;
     }
     Failure::Unsuccessful(format!(

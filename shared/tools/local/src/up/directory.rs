@@ -71,7 +71,7 @@ const BEFORE_SETTINGS: [&str; 10] = [
 pub struct Directory {
     root: PathBuf,
     /// The lock file. The lock is released when the file is closed, however the process exits.
-    _lock: File,
+    lock: File,
 }
 
 pub struct InboxPause(PathBuf);
@@ -117,6 +117,15 @@ impl Directory {
         is_locked(&path.join(LOCK))
     }
 
+    /// Returns whether the directory has certainly been deleted, moved or replaced since it was opened.
+    pub fn is_gone(&self) -> bool {
+        match (self.root.join(LOCK).metadata(), self.lock.metadata()) {
+            (Ok(found), Ok(own)) => (found.dev(), found.ino()) != (own.dev(), own.ino()),
+            (Err(error), _) => error.kind() == ErrorKind::NotFound,
+            (Ok(_), Err(_)) => false,
+        }
+    }
+
     fn prepare(path: &Path) -> Result<Self, Failure> {
         make_private(path)?;
         let root = path
@@ -128,7 +137,7 @@ impl Directory {
             return Err(Failure::Unsuccessful(message));
         }
         let lock = lock(&root.join(LOCK))?;
-        let directory = Self { root, _lock: lock };
+        let directory = Self { root, lock };
         for subdirectory in [
             directory.secrets(),
             directory.keys(),

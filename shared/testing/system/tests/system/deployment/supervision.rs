@@ -349,3 +349,16 @@ async fn down_stops_up_and_each_child_holds_a_lock_until_then() {
     assert!(world.process().wait(STOP_WITHIN).await.success());
     assert_eq!(world.ask(&["down"])["wasRunning"], false);
 }
+
+#[test]
+fn a_data_directory_is_gone_only_if_it_was_deleted_or_replaced() {
+    let files = crate::world::directory();
+    let data = files.path().join("data");
+    let first = Directory::open(&data).unwrap();
+    fs::remove_dir_all(data.join("run")).unwrap();
+    assert!(!first.is_gone());
+    fs::remove_dir_all(&data).unwrap();
+    assert!(first.is_gone());
+    let second = Directory::open(&data).unwrap();
+    assert!(first.is_gone() && !second.is_gone());
+}

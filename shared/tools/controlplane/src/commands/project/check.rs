@@ -51,6 +51,7 @@ async fn load(args: &Args, global: &GlobalArgs) -> Result<Project, Failure> {
     let notes = global.screen().with_notes_to_stderr();
     let file = &args.project.existing();
     let mut project = Project::load(file)?;
+    project.protect_secrets();
     project.require_values()?;
     if let Some(name) = &args.sign_in {
         Box::pin(pinning::sign_in_again(&mut project, name, notes)).await?;
