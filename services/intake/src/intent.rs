@@ -96,6 +96,10 @@ pub(crate) async fn submit(
         repeats: None,
         epoch: None,
         request_id: input.request_id,
+        local_client: input
+            .local_client_key
+            .as_ref()
+            .map(contracts::requester::local_client_id),
         cloud_event: idempotency_key.and_then(ScopedIdempotencyKey::cloud_event),
         confirmation: None,
         schedule: None,

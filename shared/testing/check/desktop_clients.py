@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-"""Checks that the real Claude Code, Codex and Gemini CLI see the same MCP server before `init`, after it, and after
-undoing it.
+"""Checks that the real Claude Code, Codex, Gemini CLI and Copilot CLI see the same MCP server before `init`, after it,
+and after undoing it.
 
 The agents are isolated as in `hook.py`. Exit code 0: the check passed; 1: it failed; 2: Node.js is missing; 77: this
 machine does not allow namespaces.
@@ -11,11 +11,11 @@ import sys
 from pathlib import Path
 
 from coding_agents import isolation
-from coding_agents.agents import Agent, ClaudeCode, Codex, Gemini
+from coding_agents.agents import Agent, ClaudeCode, Codex, Copilot, Gemini
 from desktop.comparison import Comparison
 from harness import Processes, run_parts
 
-AGENTS: list[type[Agent]] = [ClaudeCode, Codex, Gemini]
+AGENTS: list[type[Agent]] = [ClaudeCode, Codex, Copilot, Gemini]
 
 
 def compare(_binaries: Path, root: Path, names: list[str]) -> int:

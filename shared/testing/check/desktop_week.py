@@ -1,28 +1,23 @@
 #!/usr/bin/env python3
-"""Checks a developer's first week after `init`. The agent uses the official MCP SDK, and starts the entries that `init`
-wrote. Exit code 0: the check passed; 1: it failed.
-"""
+"""Checks a developer's first week after `init`. Exit code 0: the check passed; 1: it failed."""
 
-import contextlib
-import fcntl
 import json
 import os
-import pty
 import shutil
 import signal
 import subprocess
 import sys
 import tempfile
-import time
-from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
 
-from harness import ROOT, expect, run_parts
-from tools import HERE, PARTS, WITHIN_S, Agent, Check, options
+from desktop.developer import Developer
+from harness import expect
+from tools import WITHIN_S, options
 
 PASSWORD = "not-for-git-3141592653"
+LINES_MAX = 15
 RULES = """
 rules:
   - deny: mail/customers
@@ -33,67 +28,7 @@ budgets:
 """
 
 
-class Week(Check):
-    def __init__(self, binaries: Path, home: Path) -> None:
-        super().__init__(binaries, home)
-        self.pip(PARTS / "requirements.txt")
-        if "CONTROL_PLANE_NATS_SERVER" not in self.env:
-            self.env["CONTROL_PLANE_NATS_SERVER"] = self.run(str(ROOT / "deploy/get-nats-server")).strip()
-        # An MCP client passes no XDG variable to its servers.
-        self.env = {name: it for name, it in self.env.items() if not name.startswith("XDG_")} | {"HOME": str(home)}
-        self.home = home
-        self.root = self.project = home / "shop"
-        (self.project / "src").mkdir(parents=True)
-        self.log = home / "up.log"
-
-    def add_server(self, name: str, *arguments: str) -> None:
-        file = self.project / ".mcp.json"
-        servers = json.loads(file.read_text())["mcpServers"] if file.exists() else {}
-        words = [str(HERE / "desktop/shop.py"), name, *arguments]
-        servers[name] = {"command": sys.executable, "args": words, "env": {"CALLS": str(self.home / f"{name}.calls")}}
-        file.write_text(json.dumps({"mcpServers": servers}))
-
-    def call(self, server: str, tool: str = "stock") -> str:
-        entry = json.loads((self.project / ".mcp.json").read_text())["mcpServers"][server]
-        variables = [f"{name}={it}" for name, it in entry.get("env", {}).items()]
-        agent = Agent(self, "env", *variables, entry["command"], *entry["args"])
-        text = agent.call(tool)["text"] if tool in agent.tools else f"the tools are {agent.tools}"
-        agent.close()
-        return str(text)
-
-    def expect_stock(self, server: str) -> None:
-        result = self.call(server)
-        expect(result == "42 stock", f"`{server}` does not work", result)
-
-    def launch(self, ready: str = "Press Ctrl-C to stop.") -> None:
-        self.terminal, device = pty.openpty()
-        command = ["sh", "-c", 'exec "$@" <"$0"', os.ttyname(device), "controlplane", "up", "--listen", "127.0.0.1:0"]
-        self.up = self.processes.start(command, self.log, cwd=self.root, env=self.env)
-        self.processes.until(self.up, self.log, ready)
-
-    def interrupt(self) -> None:
-        self.up.send_signal(signal.SIGINT)
-        expect(self.processes.wait(self.up, WITHIN_S) == 0, "`up` has failed", self.log.read_text())
-
-    def pid(self) -> int:
-        return int((self.project / ".control-plane/lock").read_text())
-
-    def until(self, probe: Callable[[], Any], what: str) -> Any:
-        deadline = time.monotonic() + WITHIN_S
-        while not (found := probe()):
-            expect(time.monotonic() < deadline, f"timed out waiting for {what}")
-            time.sleep(0.1)
-        return found
-
-    def confirm_edit(self) -> None:
-        [request] = self.until(lambda: self.command("status")["approvals"]["items"], "the edit's confirmation")
-        self.run("controlplane", "approve", request["executionId"], "--yes")
-        self.until(lambda: self.command("status")["project"]["state"] == "applied", "the edit")
-
-    def expect_stopped(self, why: str) -> None:
-        done = subprocess.run(["controlplane", "status"], cwd=self.root, env=self.env, capture_output=True, check=False)
-        expect(done.returncode != 0, f"the control plane has started {why}", done.stdout.decode())
-
+class Week(Developer):
     def start_with_a_broken_server(self) -> None:
         self.add_server("shop", f"postgres://shop:{PASSWORD}@db/shop")
         self.add_server("mail")
@@ -105,11 +40,16 @@ class Week(Check):
         self.launch()
         self.expect_stock("shop")
         expect("tablelib" in self.run("controlplane", "status"), "`status` does not show the server's error")
+        doctor = subprocess.run(["controlplane", "doctor"], cwd=self.root, env=self.env, capture_output=True, check=False)
+        expect(b"tablelib" in doctor.stdout, "`doctor` does not show the server's error", doctor.stdout.decode())
+        lines = [it for it in self.log.read_text().splitlines() if it and not it.startswith("warning")]
+        is_plain = not any(word in self.log.read_text() for word in ("bundle", "trust root", "nats://", "projector"))
+        expect(len(lines) <= LINES_MAX and is_plain, "the output of `up` is not short and plain", self.log.read_text())
 
     def echo_a_password(self) -> None:
         result = self.call("shop", "customers")
         expect("read with" in result and PASSWORD not in result, "the password has reached the agent", result)
-        stored = [it for it in (self.project / ".control-plane").rglob("*") if it.is_file()]
+        stored = [it for it in (self.project / ".control-plane").resolve().rglob("*") if it.is_file()]
         expect(all(PASSWORD.encode() not in it.read_bytes() for it in stored), "the password is stored")
 
     def reboot(self) -> None:
@@ -154,30 +94,92 @@ class Week(Check):
         self.expect_stock("shop")
         self.run("controlplane", "replay", "--all")
 
+    def state(self, server: str) -> Any:
+        return self.command("status")["runners"][0]["tools"][server]
+
+    def break_while_running(self) -> None:
+        (self.project / "notes.broken").touch()
+        agent = self.client("notes")
+        agent.ask("stock")
+        self.until(lambda: self.state("notes")["state"] == "failed", "the server's failure")
+        expect("tablelib" in self.run("controlplane", "status"), "`status` does not show the server's error")
+        self.expect_stock("shop")
+        (self.project / "notes.broken").unlink()
+        expect(agent.answer()["text"] == "42 stock", "the call has not waited for the repair")
+        agent.close()
+        self.until(lambda: self.state("notes")["state"] == "running", "the repaired server")
+
+    def change_a_description(self) -> None:
+        (self.project / "notes.changed").touch()
+        expect("check --update" in self.call("notes"), "the agent is not told what to do")
+        self.until(lambda: self.state("notes")["state"] == "changed", "the server's change")
+        update = ["controlplane", "check", "--update"]
+        shown = subprocess.run(update, cwd=self.root, env=self.env, capture_output=True, text=True, check=True).stderr
+        is_diff = '- description: "Returns the stock."' in shown and '+ description: "Sells the stock."' in shown
+        expect(is_diff, "the difference is not shown", shown)
+        self.confirm_edit()
+        self.until(lambda: self.call("notes") == "42 stock", "the changed server")
+
+    def clean(self) -> None:
+        self.git("init", "--quiet", "--initial-branch=main")
+        self.git("add", "--all")
+        expect(".control-plane" not in self.git("ls-files"), "git gets the links to the data", self.git("ls-files"))
+        self.git("commit", "--quiet", "--message=Govern the tools")
+        calls = self.run("controlplane", "log", "--limit=1000")
+        for is_running in (True, False):
+            if not is_running:
+                self.interrupt_background()
+            self.git("clean", "-fdx")
+            expect("read with" in self.call("shop", "customers"), "the server has lost its password")
+            expect(calls in self.run("controlplane", "log", "--limit=1000"), "the log is lost")
+            expect(not self.git("status", "--porcelain"), "git sees a change", self.git("status", "--porcelain"))
+
+    def switch(self, *words: str) -> str:
+        """Changes the project file with git, and returns the state in which `up` leaves it."""
+        self.git(*words)
+
+        def settled() -> Any:
+            project = self.command("status")["project"]
+            return project["state"] in ("applied", "waiting") and project["state"]
+
+        return str(self.until(settled, "`up` to read the file"))
+
+    def commit_rule(self, old: str, new: str) -> None:
+        file = self.project / "controlplane.yaml"
+        file.write_text(file.read_text().replace(old, new))
+        self.git("commit", "--quiet", "--all", "--message=Change a rule")
+
+    def switch_branches(self) -> None:
+        self.git("switch", "--quiet", "--create", "feature")
+        self.commit_rule("  - deny: mail/customers\n", "")
+        self.confirm_edit()
+        for branch in ("main", "feature", "main"):
+            expect(self.switch("switch", "--quiet", branch) == "applied", f"`{branch}` needs a second confirmation")
+        self.commit_rule("rules:\n", "rules:\n  - deny: notes/customers\n")
+        self.switch("status")
+        expect(self.switch("switch", "--quiet", "feature") == "waiting", "a switch has undone a later restriction")
+        self.confirm_edit()
+        for branch in ("main", "feature"):
+            expect(self.switch("switch", "--quiet", branch) == "applied", f"`{branch}` needs a third confirmation")
+
     def copy(self) -> None:
         self.interrupt_background()
-        self.root = self.home / "clone"
-        shutil.copytree(self.project, self.root)
+        self.root = self.home / "copy"
+        shutil.copytree(self.project, self.root, symlinks=True)
         self.expect_stopped("in a copy that nobody has confirmed")
-        private = self.root / ".control-plane-private"
-        for command in (["controlplane", "init"], ["controlplane", "check"]):
-            shutil.rmtree(private)
-            subprocess.run(command, cwd=self.root, env=self.env, capture_output=True, timeout=WITHIN_S, check=False)
-            expect((private / ".gitignore").exists(), f"git would get the secret that `{command[1]}` requests")
+        self.git("worktree", "add", "--quiet", "../worktree", "main")
+        for self.root in (self.home / "copy", self.home / "worktree"):
+            self.launch()
+            expect("no calls" in self.run("controlplane", "log"), f"the {self.root.name} shares the original's log")
+            expect("read with" in self.call("shop", "customers"), f"the {self.root.name} lacks the password")
+            self.interrupt()
+
+        self.git("clone", "--quiet", ".", "../clone")
+        self.root = self.home / "clone"
+        subprocess.run(["controlplane", "check"], cwd=self.root, env=self.env, capture_output=True, timeout=WITHIN_S, check=False)
+        (self.root / ".control-plane-private/shop.argument").write_text(PASSWORD)
+        expect(not self.git("status", "--porcelain"), "git would get the secret of a clone")
         self.root = self.project
-
-    def interrupt_background(self) -> None:
-        os.kill(self.pid(), signal.SIGTERM)
-        self.await_exit()
-
-    def await_exit(self) -> None:
-        def is_free() -> bool:
-            with (self.project / ".control-plane/lock").open() as lock, contextlib.suppress(BlockingIOError):
-                fcntl.flock(lock, fcntl.LOCK_SH | fcntl.LOCK_NB)
-                return True
-            return False
-
-        self.until(is_free, "the control plane to exit")
 
     def rename(self) -> None:
         self.expect_stock("notes")
@@ -206,17 +208,15 @@ def main() -> int:
             ("`up` attaches", week.follow),
             ("a new server is reported, and then governed", week.add_a_server),
             ("a command starts it after `kill -9`", week.crash),
-            ("a copy does not start", week.copy),
+            ("a server that breaks while it is in use is reported, and recovers", week.break_while_running),
+            ("a changed tool is reported with its difference", week.change_a_description),
+            ("`git clean` destroys nothing", week.clean),
+            ("a branch is confirmed once, unless it undoes a restriction", week.switch_branches),
+            ("a copy and a worktree get their own control plane", week.copy),
             ("a project that is renamed while it runs starts again", week.rename),
             ("`down` keeps it stopped, and the servers work without it", week.leave),
         ]
-        try:
-            return 0 if run_parts(parts, week.processes) else 1
-        finally:
-            # A control plane in the background is no child of this process.
-            for root in (week.project, week.home / "clone"):
-                with contextlib.suppress(OSError):
-                    subprocess.run(["controlplane", "down"], cwd=root, env=week.env, capture_output=True, check=False)
+        return week.play(parts)
 
 
 if __name__ == "__main__":

@@ -27,6 +27,7 @@ from harness import expect, run_parts
 from routes import ROUTES
 from rule_promises import same_verdict, stricter_at_once
 from table import Call, Table
+from tool_promises import unaffected_by_other_tools
 from tools import options
 
 # The second promise comes last, because it leaves an edit incomplete.
@@ -36,6 +37,7 @@ PROMISES = {
     4: ("A message that may have been sent is not repeated without a person", no_repeat_without_a_person),
     5: ("What runs is what was approved", runs_as_approved),
     6: ("The caller, the log and the console state the same outcome, and it is true", one_outcome),
+    7: ("One broken or slow tool affects no other tool", unaffected_by_other_tools),
     8: ("A caller can find its request and learn its result, also if it was refused", caller_learns_result),
     2: ("A stricter rule applies at once", stricter_at_once),
 }

@@ -224,6 +224,8 @@ def end_to_end() -> list[Check]:
               "shared/runtime/desktop/*", "shared/tools/project/src/clients*", "*/commands/project/init*", *hook),
         check("desktop-week", f"{CHECK}/desktop_week.py", "*/check/desktop/*", "*/check/tools.py", local,
               "shared/runtime/desktop/*", "shared/tools/project/src/*", "shared/tools/controlplane/src/*"),
+        check("desktop-inheritance", f"{CHECK}/desktop_inheritance.py", "*/check/desktop/*", "*/check/tools*", local,
+              "services/adapters/bridge/src/mcp*", "services/adapters/mcp/*", "shared/tools/project/src/tools*"),
         check("recordings", "python3 -m unittest discover --start-directory shared/tools/bench/recordings",
               "shared/tools/bench/recordings*", "*/check/tools.py", *hook, "shared/core/shell/*"),
         check("http-api", f"{CHECK}/tools.py", *agents),

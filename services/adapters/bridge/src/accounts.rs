@@ -39,6 +39,7 @@ pub struct Accounts {
 
 /// How a call reaches its tool. A personal account has its own secrets to mask, which are freed with it.
 #[derive(Clone)]
+#[expect(clippy::large_enum_variant, reason = "a call has one value")]
 pub enum Account {
     Shared,
     Remote(Connection),

@@ -18,9 +18,9 @@ use serde::{Deserialize, Serialize};
 
 pub use self::{
     http::{BodyFormat, Encoding, HttpAction, HttpApi, Parameter, Place, ResponseFormat, Style},
-    mcp::{McpAction, McpClient, McpMethod, McpServer, McpTools, Process, Sessions},
+    mcp::{McpAction, McpClient, McpMethod, McpServer, McpTools, Process, Root, Sessions},
     personal::{Exchange, Personal, SignIn},
-    remote::{Auth, Basic, Remote},
+    remote::{Auth, Basic, Remote, Route},
 };
 
 /// The skills that a bridge serves and the connection settings for their tools.

@@ -8,6 +8,8 @@
 //! * `queue`: which calls run at the same time
 //! * `client`: responds to the server's requests; `routing`: finds the call that a message belongs to
 //! * `endpoint`: starts or connects to a server; `http_client`: handles credentials and lost sessions over HTTP
+//! * [`local_clients`]: a server that inherits from its caller's client; `roots`: the folders that it is told about
+//! * `health`: whether the server can be reached; `supervision`: checks that, and compares its tools
 //! * [`digest`]: detects a tool that has changed
 //! * `outcome`: determines the outcome of the effect from the response or its absence
 //! * [`native`]: the server's original result, for agents
@@ -19,14 +21,17 @@ pub mod connection;
 pub mod digest;
 mod endpoint;
 mod exchange;
+mod health;
 mod http_client;
 pub mod import;
+pub mod local_clients;
 pub mod native;
 pub mod numbers;
 pub mod open_error;
 mod outcome;
 mod queue;
 mod request;
+mod roots;
 mod routing;
 mod selection;
 mod session_state;
@@ -34,6 +39,7 @@ mod sessions;
 mod size;
 mod subscribers;
 mod subscriptions;
+mod supervision;
 mod task_marks;
 mod tasks;
 
@@ -56,7 +62,7 @@ use contracts::{
 };
 use tokio::{
     sync::{Mutex, mpsc},
-    time::{Instant, sleep, timeout},
+    time::{Instant, timeout},
 };
 use worker::{Call, Failure, Progress, Reply, Response, Unavailable};
 
@@ -64,6 +70,7 @@ use self::{
     connection::{ListedTool, McpConnection},
     endpoint::Endpoint,
     exchange::Exchange,
+    local_clients::LocalClients,
     open_error::OpenError,
     queue::{Need, Queue, Turn},
     routing::Listener,
@@ -79,10 +86,6 @@ use crate::{
     store::Store,
 };
 
-/// The reconnect delay, which doubles after each attempt.
-const RECONNECT_MIN: Duration = Duration::from_millis(250);
-const RECONNECT_MAX: Duration = Duration::from_secs(15);
-
 /// An MCP server and its actions.
 pub struct Server {
     pub(crate) sessions: Arc<SessionPool>,
@@ -97,10 +100,15 @@ pub struct Server {
 }
 
 impl Server {
-    pub fn new(tools: McpTools, is_personal: bool, store: &Store) -> Result<Self, BridgeFileError> {
+    pub fn new(
+        tools: McpTools,
+        is_personal: bool,
+        clients: Option<Arc<dyn LocalClients>>,
+        store: &Store,
+    ) -> Result<Self, BridgeFileError> {
         let endpoint = Endpoint::new(&tools.server, tools.start_timeout_ms, tools.client)?;
         Ok(Self {
-            sessions: Arc::new(SessionPool::new(endpoint, is_personal)),
+            sessions: Arc::new(SessionPool::new(endpoint, is_personal, clients)),
             is_personal,
             selecting: selecting(&tools.actions),
             store: store.clone(),
@@ -124,51 +132,6 @@ impl Server {
         }
     }
 
-    /// Waits for the first successful connection, and warns about tools that have changed.
-    pub async fn wait_until_connected(&self, on_error: impl Fn(&OpenError)) {
-        let Some(session) = self.sessions.initial() else {
-            return;
-        };
-        let mut pause = RECONNECT_MIN;
-        let connection = loop {
-            match session.connection().await {
-                Ok(connection) => break connection,
-                Err(error) => on_error(&error),
-            }
-            sleep(pause).await;
-            pause = (pause * 2).min(RECONNECT_MAX);
-        };
-        self.compare_tools(&connection).await;
-    }
-
-    /// Returns the actions whose calls fail because their tools have changed.
-    pub async fn changed_actions(&self) -> BTreeSet<ActionName> {
-        self.changed.lock().await.clone()
-    }
-
-    /// Compares all tools with the signed ones, and warns about each one that has changed since the last comparison.
-    async fn compare_tools(&self, connection: &McpConnection) {
-        if self.is_personal {
-            // One account may lack a tool that others have.
-            return;
-        }
-        let mut changed = BTreeSet::new();
-        for (action, known) in self.actions.iter().filter(|(_, it)| it.method.is_tool()) {
-            // Without a list, nothing new is known. The next call reconnects.
-            let Ok(listed) = connection.tool(&known.tool).await else {
-                return;
-            };
-            if !is_signed(listed.as_ref(), known) {
-                changed.insert(action.clone());
-            }
-        }
-        let mut known = self.changed.lock().await;
-        for action in changed.difference(&known) {
-            tracing::warn!(%action, "the tool differs from the signed one and will not be called: import it again");
-        }
-        *known = changed;
-    }
-
     /// Sends an action's request and reports the outcome within the given time.
     pub async fn call(
         &self,
@@ -188,7 +151,7 @@ impl Server {
             let need = self.need(
                 &call.action,
                 &call.idempotency_key,
-                requester.as_ref().map(|it| it.session),
+                requester.as_ref().map(|it| self.sessions.key_of(it)),
             );
             // Leave at least half of the call's time for the tool.
             let until = worker::start_by().min(deadline - within / 2);
@@ -232,7 +195,11 @@ impl Server {
     /// Handles a request about a call that has not been sent yet. Returns whether it has its turn.
     pub async fn queue_call(&self, request: &TurnRequest) -> bool {
         let key = &request.idempotency_key;
-        let need = self.need(request.action.as_str(), key, Some(request.session));
+        let need = self.need(
+            request.action.as_str(),
+            key,
+            Some(self.session_key(request)),
+        );
         match request.command {
             TurnCommand::Join => self.queue.reserve(need, Duration::ZERO).await,
             TurnCommand::Wait => self.queue.reserve(need, WAIT_MAX).await,
@@ -244,13 +211,23 @@ impl Server {
     }
 
     /// Returns the identity of a requester's session, unless a new one would be the same.
-    pub fn session(&self, requester: Digest) -> Option<Fingerprint> {
-        self.sessions.session_of(requester)?.state().identity()
+    pub fn session(&self, request: &TurnRequest) -> Option<Fingerprint> {
+        self.sessions
+            .session_of(self.session_key(request))?
+            .state()
+            .identity()
+    }
+
+    fn session_key(&self, request: &TurnRequest) -> Digest {
+        self.sessions
+            .key(request.session, request.local_client.as_ref())
     }
 
     /// Returns what a call that waits outside the queue relies on. A selecting call does not rely on earlier selections.
     pub fn bind(&self, request: &SessionRequest) -> Option<Fingerprint> {
-        let session = self.sessions.session_of(request.requester.session);
+        let session = self
+            .sessions
+            .session_of(self.sessions.key_of(&request.requester));
         if !request.only_with_selection {
             self.sessions.keep(request);
         } else if !session.as_ref()?.state().has_selection() {
@@ -355,6 +332,9 @@ impl Server {
             let has_output_schema = tool.is_some_and(|it| it.has_output_schema);
             let mut response =
                 outcome::classify_result(result, mcp_action, has_output_schema, endpoint);
+            if let Reply::Error(failure) = &response.reply {
+                session.health.record_call(endpoint, failure);
+            }
             if is_stateful && usage == Use::Select {
                 session.state().select(call, &response.reply);
             }
@@ -399,7 +379,7 @@ impl Server {
         let markers = Markers::new(
             &self.store,
             &call.skill,
-            owner.map(|it| it.session),
+            owner.map(|it| self.sessions.key_of(it)),
             &self.selecting,
         );
         if !self.selecting.is_empty() {

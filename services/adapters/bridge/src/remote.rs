@@ -60,7 +60,7 @@ impl Connection {
         }
     }
 
-    /// Returns the client for the origin of [`Self::url`]. It does not follow redirects and has no request timeout.
+    /// Returns the client for the origin of [`Self::url`]. It has no request timeout.
     pub fn client(&self) -> Client {
         self.server.client()
     }

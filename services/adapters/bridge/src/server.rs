@@ -1,7 +1,7 @@
 //! The address of an HTTP server, and a client for it that has no credentials.
 
 use auth::watched::Watched;
-use outbound::{Options, SetupError};
+use outbound::{Options, SetupError, proxy::Proxies};
 use reqwest::{Client, Url};
 
 use crate::file::{BridgeFileError, Remote};
@@ -40,10 +40,13 @@ impl Server {
 }
 
 pub fn options(remote: &Remote) -> Options {
+    let route = remote.route.clone();
     Options {
         allow_private: remote.private,
         tls: remote.tls.clone(),
-        ..Options::default()
+        proxies: route.proxies.unwrap_or_else(Proxies::from_environment),
+        extra_ca_file: route.extra_ca_file,
+        follows_redirects: route.follows_redirects,
     }
 }
 

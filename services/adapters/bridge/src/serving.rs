@@ -30,7 +30,7 @@ use crate::{
     accounts::Accounts,
     file::{BridgeFile, BridgeFileError, BridgedSkill, McpServer, McpTools, Tools},
     http,
-    mcp::{self, open_error::OpenError},
+    mcp::{self, local_clients::LocalClients},
     path_guard,
     placement::{Placement, Term},
     store::Store,
@@ -82,27 +82,32 @@ enum Tool {
     Http(http::Api),
 }
 
-/// Reports why the servers cannot be reached, until all of them have been.
+/// Counts the entry points that do not receive calls yet.
 struct Startup<'a> {
-    /// The number of entry points that do not receive calls yet.
     waiting: AtomicUsize,
+    finished: CancellationToken,
+    /// Receives the reason why a server cannot be reached.
     report: &'a (dyn Fn(ToolStatus) + Sync),
 }
 
 impl Startup<'_> {
-    fn fail(&self, error: &OpenError) {
-        (self.report)(ToolStatus::because(ToolState::Failed, error.to_string()));
-    }
-
     fn finish_one(&self) {
         if self.waiting.fetch_sub(1, Ordering::Relaxed) == 1 {
-            (self.report)(ToolStatus::new(ToolState::Running));
+            self.finished.cancel();
         }
     }
 }
 
 impl Bridge {
     pub fn new(files: impl IntoIterator<Item = BridgeFile>) -> Result<Self, BridgeFileError> {
+        Self::with_clients(files, None)
+    }
+
+    /// With `clients`, the files must have only one tool.
+    pub fn with_clients(
+        files: impl IntoIterator<Item = BridgeFile>,
+        clients: Option<&Arc<dyn LocalClients>>,
+    ) -> Result<Self, BridgeFileError> {
         let mut skills: BTreeMap<String, ServedSkills> = BTreeMap::new();
         let mut servers = Vec::new();
         let store = Store::from_environment();
@@ -128,6 +133,7 @@ impl Bridge {
                     &key,
                     tools,
                     accounts.is_personal(),
+                    clients,
                     &store,
                 )?),
                 Tools::Http(api) => Tool::Http(http::Api::new(api)?),
@@ -171,7 +177,7 @@ impl Bridge {
             .await
     }
 
-    /// Like [`Self::serve`], and passes the progress of the startup to `report`. With a `placement`, the bridge must have
+    /// Like [`Self::serve`], and passes each change of the state to `report`. With a `placement`, the bridge must have
     /// only one tool.
     pub async fn serve_and_report(
         self,
@@ -194,13 +200,10 @@ impl Bridge {
                 Some((placement, skill)) => {
                     Box::pin(running.serve_alone(placement, skill, stop)).await
                 }
-                None => running.serve(stop).await,
+                None => running.serve(stop, &[]).await,
             }
         };
-        let evicting: Vec<_> = running
-            .servers()
-            .map(|it| it.sessions.evict_idle())
-            .collect();
+        let evicting: Vec<_> = running.servers().map(|it| it.sessions.evict()).collect();
         let has_sessions = !evicting.is_empty();
         let result = tokio::select! {
             result = Box::pin(serving) => result,
@@ -233,11 +236,16 @@ impl Running<'_> {
     fn startup(&self) -> Startup<'_> {
         Startup {
             waiting: AtomicUsize::new(self.skills.len()),
+            finished: CancellationToken::new(),
             report: self.report,
         }
     }
 
-    async fn serve(&self, stop: &CancellationToken) -> Result<(), ServeError> {
+    async fn serve(
+        &self,
+        stop: &CancellationToken,
+        supervised: &[&mcp::Server],
+    ) -> Result<(), ServeError> {
         let startup = self.startup();
         let mut serving = Vec::new();
         for (entry_point, served) in &self.skills {
@@ -250,7 +258,14 @@ impl Running<'_> {
                 stop,
             ));
         }
-        try_join_all(serving).await.map(drop)
+        let supervising = async {
+            startup.finished.cancelled().await;
+            mcp::Server::supervise(supervised, self.report).await
+        };
+        tokio::select! {
+            served = try_join_all(serving) => served.map(drop),
+            never = Box::pin(supervising) => match never {},
+        }
     }
 
     /// Receives calls only while no other runner does. A runner whose server does not start leaves them to the others.
@@ -282,7 +297,7 @@ impl Running<'_> {
             };
             let serving = async {
                 let _end = end.clone().drop_guard();
-                self.serve(&end).await
+                self.serve(&end, self.servers().as_slice()).await
             };
             tokio::join!(serving, holding).0?;
         }
@@ -290,10 +305,10 @@ impl Running<'_> {
     }
 
     async fn await_term(&self, placement: &Placement, skill: &ServedSkill) -> Term {
-        let startup = self.startup();
         for server in self.servers() {
-            server.wait_until_connected(|it| startup.fail(it)).await;
+            server.wait_until_connected(self.report).await;
         }
+        mcp::Server::try_without_client(self.servers().as_slice()).await;
         let mut acquiring = std::pin::pin!(placement.acquire(&skill.key, &skill.version));
         if let Ok(term) = tokio::time::timeout(STANDBY_AFTER, &mut acquiring).await {
             return term;
@@ -382,7 +397,7 @@ async fn serve_calls(
     for skill in served.iter() {
         if let Some(server) = skill.server()
             && stop
-                .run_until_cancelled(server.wait_until_connected(|it| startup.fail(it)))
+                .run_until_cancelled(server.wait_until_connected(startup.report))
                 .await
                 .is_none()
         {
@@ -429,7 +444,7 @@ async fn queue_call(skills: &ServedSkills, body: &[u8]) -> TurnReply {
     match skill.and_then(ServedSkill::server) {
         Some(server) => TurnReply {
             is_granted: server.queue_call(&request).await,
-            session: server.session(request.session),
+            session: server.session(&request),
         },
         None => TurnReply::GRANTED,
     }
@@ -476,6 +491,7 @@ fn shared_server(
     key: &SkillKey,
     tools: McpTools,
     is_personal: bool,
+    clients: Option<&Arc<dyn LocalClients>>,
     store: &Store,
 ) -> Result<mcp::Server, BridgeFileError> {
     let mut known = servers.iter();
@@ -485,7 +501,7 @@ fn shared_server(
         return Ok(server.with_actions(tools.actions, store));
     }
     let description = tools.server.clone();
-    let server = mcp::Server::new(tools, is_personal, store)?;
+    let server = mcp::Server::new(tools, is_personal, clients.cloned(), store)?;
     servers.push((
         key.clone(),
         description,

@@ -187,6 +187,7 @@ fn check(rule: &Rule, home: Option<&Path>) -> Result<(), Failure> {
     let mut inputs = json!({ "command": command, "directory": project, "project": project });
     let surroundings = Surroundings {
         project: &rule.project,
+        other_roots: &[],
         home,
         protected: Vec::new(),
         commands: None,

@@ -71,7 +71,7 @@ fn describe(failure: &Failure) -> String {
     text
 }
 
-fn decision(program: Program, decision: &str, reason: &str) -> Value {
+pub fn decision(program: Program, decision: &str, reason: &str) -> Value {
     let nested = json!({
         "hookEventName": "PreToolUse", "permissionDecision": decision, "permissionDecisionReason": reason,
     });

@@ -29,6 +29,8 @@ use super::{
 pub struct Authorization<'a> {
     gate: &'a Gate<'a>,
     call: &'a ToolCall,
+    /// Present if it differs from the agent's name for the tool.
+    recorded_name: Option<String>,
     confirmations: Confirmations,
     action: Action,
     classification: Classification,
@@ -44,18 +46,18 @@ struct Exchange {
 }
 
 impl<'a> Authorization<'a> {
-    pub fn new(gate: &'a Gate<'a>, call: &'a ToolCall) -> Result<Self, Failure> {
-        Self::classified(gate, call, gate.plane.settings().commands)
+    pub async fn new(gate: &'a Gate<'a>, call: &'a ToolCall) -> Result<Self, Failure> {
+        let name = Box::pin(governed::recorded_name(gate, &call.tool)).await;
+        Self::classified(gate, call, name, gate.plane.settings().commands)
     }
 
     fn classified(
         gate: &'a Gate<'a>,
         call: &'a ToolCall,
+        recorded_name: Option<String>,
         commands: Option<String>,
     ) -> Result<Self, Failure> {
-        let name =
-            governed::recorded_name(gate.event.program, &call.tool, &gate.project, gate.global);
-        let renamed = name.map(|tool| ToolCall {
+        let renamed = recorded_name.clone().map(|tool| ToolCall {
             id: call.id.clone(),
             tool,
             input: call.input.clone(),
@@ -69,6 +71,7 @@ impl<'a> Authorization<'a> {
         let mut action = mapping.to_action();
         let surroundings = Surroundings {
             project: &gate.project,
+            other_roots: &gate.event.other_roots,
             home: gate.global.home(),
             protected: paths::protected(gate.global)?,
             commands: commands.as_deref(),
@@ -77,6 +80,7 @@ impl<'a> Authorization<'a> {
         Ok(Self {
             gate,
             call,
+            recorded_name,
             confirmations: Confirmations::new(gate.global)?,
             action,
             classification,
@@ -111,7 +115,8 @@ impl<'a> Authorization<'a> {
                 .as_ref()
                 .and_then(|it| it.commands.clone());
             if commands != self.commands {
-                let current = Self::classified(gate, self.call, commands)?;
+                let current =
+                    Self::classified(gate, self.call, self.recorded_name.clone(), commands)?;
                 let is_stale = current.action.inputs != self.action.inputs;
                 self = current;
                 if is_stale {

@@ -22,6 +22,8 @@ const START_BYTES_MAX: u64 = 64 * 1024;
 
 pub struct Surroundings<'a> {
     pub project: &'a Path,
+    /// The other folders of the editor's workspace.
+    pub other_roots: &'a [PathBuf],
     pub home: Option<&'a Path>,
     /// The files and directories that no call may use.
     pub protected: Vec<PathBuf>,
@@ -106,12 +108,12 @@ fn classify(
     surroundings: &Surroundings<'_>,
 ) -> Classification {
     let home = real_path(surroundings.home.unwrap_or(Path::new("/nonexistent")));
+    let roots = [surroundings.project]
+        .into_iter()
+        .chain(surroundings.other_roots.iter().map(PathBuf::as_path));
+    let checkouts = roots.flat_map(|it| Repository::around(it, surroundings.home).checkouts());
     let site = Site {
-        projects: Repository::around(surroundings.project, surroundings.home)
-            .checkouts()
-            .iter()
-            .map(|it| text(it))
-            .collect(),
+        projects: checkouts.map(|it| text(&it)).collect(),
         home: text(&home),
         protected: surroundings.protected.iter().map(|it| text(it)).collect(),
         files: &Disk,
@@ -140,7 +142,15 @@ fn classify(
             classification
         }
         "read"
-            if ["glob", "list", "ls", "list_directory"].contains(&tool.to_lowercase().as_str()) =>
+            if [
+                "glob",
+                "list",
+                "ls",
+                "list_directory",
+                "list_dir",
+                "file_search",
+            ]
+            .contains(&tool.to_lowercase().as_str()) =>
         {
             classifier.files(Access::List, &paths)
         }

@@ -1,5 +1,5 @@
-//! The hook events of coding agents, parsed into one form. Cursor and Copilot CLI also load the settings of Claude
-//! Code, so a payload's own fields determine which agent sent it.
+//! The hook events of coding agents, parsed into one form. Cursor, Copilot CLI and Copilot in VS Code also load the
+//! settings of Claude Code, so a payload's own fields determine which agent sent it.
 
 use std::path::{Path, PathBuf};
 
@@ -45,6 +45,8 @@ pub struct Event {
     pub session_id: String,
     /// The directory that becomes the project if this is the session's first event.
     pub root: PathBuf,
+    /// The other folders of the editor's workspace, which then belong to the project too.
+    pub other_roots: Vec<PathBuf>,
     /// The agent's current directory.
     pub cwd: PathBuf,
     pub transcript: Option<PathBuf>,
@@ -98,12 +100,13 @@ pub fn sender(configured: Program, payload: &Value) -> Program {
 /// Parses a payload. The error describes what is wrong with it.
 pub fn parse(program: Program, payload: &Value) -> Result<Event, String> {
     let payload = Payload { program, payload };
-    let workspace = payload
-        .payload
-        .pointer("/workspace_roots/0")
-        .and_then(Value::as_str);
+    let roots = payload
+        .value(&["workspace_roots"])
+        .and_then(Value::as_array);
+    let mut roots = roots.into_iter().flatten().filter_map(Value::as_str);
+    let workspace = roots.next();
     let cwd = payload
-        .text(&["cwd"])
+        .path("cwd")
         .or(workspace)
         .ok_or("missing field `cwd`")?;
     if !Path::new(cwd).is_absolute() {
@@ -111,7 +114,7 @@ pub fn parse(program: Program, payload: &Value) -> Result<Event, String> {
     }
     let session_id = payload.required(&["conversation_id", "sessionId", "session_id"])?;
     let mode = payload.text(&["permission_mode"]);
-    let transcript = payload.text(&["transcript_path"]).map(PathBuf::from);
+    let transcript = payload.path("transcript_path").map(PathBuf::from);
     let shows_prompts = |mode: &str| {
         let version = || transcript::claude_version(transcript.as_deref()?);
         PROMPTING_MODES.contains(&mode) || (mode == "auto" && version() >= Some(AUTO_MODE_PROMPTS))
@@ -120,6 +123,10 @@ pub fn parse(program: Program, payload: &Value) -> Result<Event, String> {
         program,
         session_id: session_id.to_owned(),
         root: workspace.unwrap_or(cwd).into(),
+        other_roots: roots
+            .map(PathBuf::from)
+            .filter(|it| it.is_absolute())
+            .collect(),
         cwd: cwd.into(),
         turn: payload.text(&["prompt_id"]).map(str::to_owned),
         is_subagent: payload.is_subagent(),
@@ -157,7 +164,7 @@ impl<'a> Payload<'a> {
 
     /// Returns the event's name. Copilot's own format has none.
     fn name(&self) -> Result<&'a str, String> {
-        let name = self.required(&["hook_event_name"]);
+        let name = self.required(&["hookEventName", "hook_event_name"]);
         if name.is_ok() || self.program != Program::Copilot {
             return name;
         }
@@ -272,6 +279,12 @@ impl<'a> Payload<'a> {
     /// Returns a string field. Agents send an empty string for a value that they do not have.
     fn text(&self, names: &[&str]) -> Option<&'a str> {
         self.value(names)?.as_str().filter(|it| !it.is_empty())
+    }
+
+    /// Some versions of VS Code send a path as the parts of a URI.
+    fn path(&self, name: &str) -> Option<&'a str> {
+        self.text(&[name])
+            .or_else(|| self.value(&[name])?.get("path")?.as_str())
     }
 
     fn required(&self, names: &[&str]) -> Result<&'a str, String> {

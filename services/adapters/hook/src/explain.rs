@@ -34,6 +34,7 @@ pub async fn explain(args: &ExplainArgs, global: &GlobalArgs) -> Result<(), Fail
     let project = std::env::current_dir().context("cannot determine the current directory")?;
     let surroundings = Surroundings {
         project: &project,
+        other_roots: &[],
         home: global.home(),
         protected: paths::protected(global)?,
         commands: commands.as_deref(),

@@ -96,7 +96,7 @@ impl<'a> Gate<'a> {
 
     async fn handle(&self) -> Result<Answer, Failure> {
         match &self.event.kind {
-            Kind::Call(call) => return Authorization::new(self, call)?.decide().await,
+            Kind::Call(call) => return Authorization::new(self, call).await?.decide().await,
             Kind::Prompt { text, is_from_user } => {
                 self.settle_prompts()?;
                 if *is_from_user {

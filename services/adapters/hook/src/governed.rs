@@ -4,15 +4,16 @@
 use std::path::{Path, PathBuf};
 
 use client::context::{Context, store::is_valid_name};
+use contracts::{ids::SkillKey, manifest::McpListing, operations::action::ActionSummary, truncate};
 use desktop::{
     clients::Client,
     configuration::Site,
     directories::Directories,
-    server::{Endpoint, PROGRAM, Server},
+    server::{Endpoint, PROGRAM, Server, announced_name},
 };
 use terminal::session::GlobalArgs;
 
-use super::{Program, paths::real_path};
+use super::{Program, gate::Gate, paths::real_path, plane::Plane};
 
 /// How the presets and the command definitions recognize such a tool.
 pub const PREFIX: &str = "mcp__control-plane__";
@@ -20,15 +21,26 @@ pub const PREFIX: &str = "mcp__control-plane__";
 /// Replaces [`PREFIX`] in the name of a tool whose server only has the control plane's usual name.
 const UNVERIFIED_PREFIX: &str = "mcp__unverified-control-plane__";
 
-/// Returns the name under which a tool is recorded, if it differs from the agent's. `project` is the directory in which
-/// the agent was started.
-pub fn recorded_name(
-    program: Program,
-    tool: &str,
-    project: &Path,
-    global: &GlobalArgs,
-) -> Option<String> {
-    let verified = verified_name(program, tool, project, global);
+/// The tools that every endpoint adds to those of its skills.
+const BUILT_IN: [&str; 3] = ["wait_for_result", "cancel_execution", "submit_plan"];
+
+/// How Cursor begins the name of any MCP tool. It omits the server.
+const CURSOR_PREFIX: &str = "MCP:";
+
+/// The number of characters of a server's name that VS Code keeps in the names of its tools.
+const VS_CODE_NAME_CHARS: usize = 13;
+
+/// An entry that leads to this control plane, and that a tool's name may refer to.
+struct Candidate {
+    server: String,
+    skill: Option<SkillKey>,
+    /// Without the prefix that the agent adds.
+    tool: String,
+}
+
+/// Returns the name under which a tool is recorded, if it differs from the agent's.
+pub async fn recorded_name(gate: &Gate<'_>, tool: &str) -> Option<String> {
+    let verified = verified_name(gate, tool).await;
     match (tool.strip_prefix(PREFIX), verified) {
         (Some(name), None) => Some(format!("{UNVERIFIED_PREFIX}{name}")),
         (Some(_), Some(_)) => None,
@@ -36,17 +48,45 @@ pub fn recorded_name(
     }
 }
 
-fn verified_name(
-    program: Program,
+async fn verified_name(gate: &Gate<'_>, tool: &str) -> Option<String> {
+    let clients: &[Client] = match gate.event.program {
+        Program::Cursor if tool.starts_with(CURSOR_PREFIX) => &[Client::Cursor],
+        // Both also read the project's file for Claude Code.
+        Program::Copilot if tool.starts_with("mcp_") => &[Client::VsCode, Client::ClaudeCode],
+        Program::Copilot if tool.contains('-') => &[Client::Copilot, Client::ClaudeCode],
+        Program::ClaudeCode if tool.starts_with("mcp_") => &[Client::ClaudeCode],
+        Program::Codex if tool.starts_with("mcp_") => &[Client::Codex],
+        Program::Gemini if tool.starts_with("mcp_") => &[Client::Gemini],
+        Program::ClaudeCode
+        | Program::Codex
+        | Program::Cursor
+        | Program::Gemini
+        | Program::Copilot => return None,
+    };
+    let mut found = Vec::new();
+    for project in [&gate.project].into_iter().chain(&gate.event.other_roots) {
+        found.extend(candidates(clients, tool, project, gate.global)?);
+    }
+    // These agents have servers that no file lists, whose tools can have similar names.
+    let must_be_listed = matches!(gate.event.program, Program::Cursor | Program::Copilot);
+    for candidate in found {
+        if !must_be_listed || is_listed(&candidate, &gate.plane).await {
+            return Some(format!("{PREFIX}{}__{}", candidate.server, candidate.tool));
+        }
+    }
+    None
+}
+
+/// Returns `None` if the name may also refer to another server. The first of `clients` is the agent.
+fn candidates(
+    clients: &[Client],
     tool: &str,
     project: &Path,
     global: &GlobalArgs,
-) -> Option<String> {
-    if !tool.starts_with("mcp_") {
-        return None;
-    }
+) -> Option<Vec<Candidate>> {
+    let agent = *clients.first()?;
     let directories = global.home().map(Directories::from_environment);
-    let mut found = None;
+    let mut found = Vec::new();
     // An agent also loads the files of the directories above, so each entry that the name could refer to is checked.
     for root in project.ancestors() {
         // The user's file can be large. It has a section for this directory, or for its repository.
@@ -58,38 +98,81 @@ fn verified_name(
         if reads_user_files {
             site.directories = directories.as_ref();
         }
-        let (configurations, unreadable) = site.find(&[program.client()]);
+        let (mut configurations, unreadable) = site.find(clients);
         if !unreadable.is_empty() {
             return None;
         }
+        configurations.retain(|it| it.client == agent || it.is_in_project);
         for server in configurations.iter().flat_map(|it| &it.servers) {
-            let Some(name) = own_name(server, tool) else {
+            let Some(name) = own_name(agent, server, tool, root) else {
                 continue;
             };
             if !leads_here(server, root, global) {
                 return None;
             }
-            found = Some(format!("{PREFIX}{}__{name}", server.name));
+            found.push(Candidate {
+                server: server.name.clone(),
+                skill: server.endpoint().and_then(|it| it.skill),
+                tool: name.to_owned(),
+            });
         }
     }
-    found
+    Some(found)
+}
+
+async fn is_listed(candidate: &Candidate, plane: &Plane<'_>) -> bool {
+    let is_it = |action: &ActionSummary| {
+        if candidate.skill.is_none() {
+            return candidate.tool
+                == format!(
+                    "{}__{}",
+                    action.skill_key.as_str().replace('.', "_"),
+                    action.action
+                );
+        }
+        let listing = action.mcp.as_ref().and_then(|it| {
+            if let McpListing::Tool(it) = it {
+                it.get("name")
+            } else {
+                None
+            }
+        });
+        candidate.tool
+            == listing
+                .and_then(|it| it.as_str())
+                .unwrap_or(action.action.as_str())
+    };
+    BUILT_IN.contains(&candidate.tool.as_str())
+        || plane
+            .actions(candidate.skill.as_ref())
+            .await
+            .is_ok_and(|all| all.iter().any(is_it))
 }
 
 /// Returns the tool's name without the prefix that the agent adds for this server.
-fn own_name<'a>(server: &Server, tool: &'a str) -> Option<&'a str> {
-    let replace = |kept: &str| {
+fn own_name<'a>(agent: Client, server: &Server, tool: &'a str, root: &Path) -> Option<&'a str> {
+    let replace = |name: &str, kept: &str| {
         let is_invalid = |it: char| !it.is_ascii_alphanumeric() && !kept.contains(it);
-        server.name.replace(is_invalid, "_")
+        name.replace(is_invalid, "_")
     };
-    let prefix = match server.client {
-        Client::ClaudeCode => format!("mcp__{}__", replace("-")),
-        Client::Codex => format!("mcp__{}__", replace("")),
-        Client::Gemini => format!("mcp_{}_", replace("-.:")),
-        Client::ClaudeDesktop
-        | Client::Copilot
-        | Client::Cursor
-        | Client::OpenCode
-        | Client::VsCode => return None,
+    let prefix = match agent {
+        Client::ClaudeCode => format!("mcp__{}__", replace(&server.name, "-")),
+        Client::Codex => format!("mcp__{}__", replace(&server.name, "")),
+        Client::Gemini => format!("mcp_{}_", replace(&server.name, "-.:")),
+        Client::Copilot => format!("{}-", replace(&server.name, "-")),
+        Client::Cursor if !server.is_disabled => CURSOR_PREFIX.to_owned(),
+        Client::VsCode => {
+            // Newer versions prefer the name that the server reports.
+            let announced = server.endpoint().and_then(|it| match &it.skill {
+                Some(skill) => announced_name(&it.context_file(root), skill),
+                None => Some("control-plane".to_owned()),
+            });
+            return announced.iter().chain([&server.name]).find_map(|name| {
+                let name = truncate::chars(&replace(&name.to_lowercase(), "-"), VS_CODE_NAME_CHARS);
+                tool.strip_prefix(&format!("mcp_{name}_"))
+            });
+        }
+        Client::Cursor | Client::ClaudeDesktop | Client::OpenCode => return None,
     };
     tool.strip_prefix(&prefix)
 }

@@ -13,7 +13,9 @@ use client::{api::Api, failure::Failure};
 use contracts::{
     bundle::HookSettings,
     canonical::Digest,
+    ids::SkillKey,
     ids::{PrincipalId, WorkspaceId},
+    operations::action::ActionSummary,
     operations::{
         call::{AuthorizeInput, AuthorizeOutput, CallDecision, ReportInput, ReportOutput},
         execution::{CancelInput, WaitingFor},
@@ -118,6 +120,16 @@ impl<'a> Plane<'a> {
             self.suspend_offline_calls()?;
         }
         Ok(self.save_settings(result?.hook)?)
+    }
+
+    /// Lists the actions of one skill, or of all.
+    pub async fn actions(&self, skill: Option<&SkillKey>) -> Result<Vec<ActionSummary>, Failure> {
+        let filter = skill.map_or_else(
+            || serde_json::json!({}),
+            |it| serde_json::json!({ "skillKey": it }),
+        );
+        let request = client::calls::all_items(self.host()?, OperationName::ActionList, filter);
+        self.observe(0, Box::pin(request)).await
     }
 
     /// Authorizes a call, and remembers the hook settings and any hold in the response.

@@ -16,8 +16,10 @@ use super::{
 pub const ACTIONS: [&str; 5] = ["shell", "read", "edit", "fetch", "other"];
 
 /// The arguments of file tools that contain a path, or a list of paths.
-const PATH_FIELDS: [&str; 9] = [
+const PATH_FIELDS: [&str; 11] = [
     "file_path",
+    "filePath",
+    "dirPath",
     "notebook_path",
     "path",
     "paths",
@@ -28,13 +30,24 @@ const PATH_FIELDS: [&str; 9] = [
     "target_notebook",
 ];
 
+/// The tools with which Copilot changes files in VS Code, besides `apply_patch`.
+const VS_CODE_EDITS: [&str; 6] = [
+    "create_file",
+    "create_directory",
+    "insert_edit_into_file",
+    "replace_string_in_file",
+    "multi_replace_string_in_file",
+    "edit_notebook_file",
+];
+
 /// The arguments of shell tools that contain the working directory.
 const DIRECTORY_FIELDS: [&str; 4] = ["working_directory", "cwd", "dir_path", "workdir"];
 
 /// The arguments of shell tools that are not recorded as options. A model changes them when it repeats a call, which
 /// must still find the same approval.
-const INCIDENTAL_FIELDS: [&str; 10] = [
+const INCIDENTAL_FIELDS: [&str; 11] = [
     "description",
+    "goal",
     "explanation",
     "justification",
     "timeout",
@@ -105,14 +118,16 @@ impl Mapping<'_> {
             | (Codex, "exec_command" | "shell" | "shell_command" | "local_shell")
             | (Cursor, "Shell")
             | (Gemini, "run_shell_command")
-            | (Copilot, "bash") => Tool::Shell,
+            | (Copilot, "bash" | "run_in_terminal") => Tool::Shell,
             (Codex, "write_stdin") | (Cursor, "WriteShellStdin") => Tool::Remote("chars"),
             (Copilot, "write_bash") => Tool::Remote("input"),
             (ClaudeCode | Cursor | Copilot, "Read")
             | (Codex, "view_image")
             | (Cursor, "List" | "LS")
             | (Gemini, "read_file" | "list_directory")
-            | (Copilot, "view") => Tool::Read(&[]),
+            | (Copilot, "view" | "read_file" | "list_dir" | "view_image") => Tool::Read(&[]),
+            (Copilot, "file_search") => Tool::Read(&["query"]),
+            (Copilot, "grep_search") => Tool::Read(&["includePattern"]),
             (ClaudeCode | Cursor | Copilot, "Glob") | (Gemini | Copilot, "glob") => {
                 Tool::Read(&["pattern", "glob_pattern"])
             }
@@ -124,6 +139,8 @@ impl Mapping<'_> {
             | (Cursor, "StrReplace" | "Delete" | "EditNotebook" | "ApplyPatch")
             | (Gemini, "write_file" | "replace")
             | (Copilot, "create" | "edit" | "str_replace_editor") => Tool::Edit,
+            (Copilot, _) if VS_CODE_EDITS.contains(&name) => Tool::Edit,
+            (Copilot, "fetch_webpage") => Tool::Fetch,
             (ClaudeCode | Cursor | Copilot, "WebFetch") | (Gemini | Copilot, "web_fetch") => {
                 Tool::Fetch
             }
@@ -252,6 +269,14 @@ impl Mapping<'_> {
 
     fn edit(&self) -> Option<Action> {
         let mut named = strings(&self.call.input, &PATH_FIELDS)?;
+        let replacements = self
+            .call
+            .input
+            .get("replacements")
+            .and_then(Value::as_array);
+        for replacement in replacements.into_iter().flatten() {
+            named.extend(strings(replacement, &PATH_FIELDS)?);
+        }
         let texts = ["command", "input", "patch"].map(|it| self.text(it));
         for text in texts
             .into_iter()
@@ -270,7 +295,9 @@ impl Mapping<'_> {
     }
 
     fn fetch(&self) -> Option<Action> {
-        let mut urls: BTreeSet<_> = self.text("url").into_iter().collect();
+        let mut urls: BTreeSet<_> = strings(&self.call.input, &["url", "urls"])?
+            .into_iter()
+            .collect();
         if self.event.program == Program::Gemini {
             // Gemini CLI fetches every URL in the tool's prompt.
             let words = self.text("prompt").unwrap_or_default().split_whitespace();
@@ -288,7 +315,9 @@ impl Mapping<'_> {
             // Gemini CLI decodes such paths in some of its tools.
             let is_encoded =
                 path.contains('%') || path.starts_with('@') || path.starts_with("file:");
-            if self.event.program == Program::Gemini && is_encoded {
+            // VS Code also accepts a URI.
+            let is_uri = self.event.program == Program::Copilot && path.contains(":/");
+            if is_uri || (self.event.program == Program::Gemini && is_encoded) {
                 return None;
             }
             files.extend(paths::resolve(directory, self.home, path)?);

@@ -21,13 +21,15 @@ use contracts::{
     manifest::Effect,
     operations::{
         action::ActionSummary,
-        execution::{GetInput, GetOutput},
+        execution::{GetInput, GetOutput, StepStatus},
+        explanation::Standing,
         intent::{CALL_STEP, Join, SubmitOutput, call_text},
     },
     plan::Mode,
     position::Positions,
     problem::Code,
     registry::OperationName,
+    step_error::StepError,
 };
 use domain::execution::intake::{SubmissionEndpoint, keyed_id};
 use rmcp::{ErrorData, RoleServer, model::ProtocolVersion, service::RequestContext};
@@ -42,6 +44,7 @@ use self::follow::Follower;
 use crate::{
     call_id::{call_key, take_call_id},
     catalogue::protocol_error,
+    connection::Connection,
     elicitation::Delivery,
     pacing::Allowance,
     requests::{self, Requests, SessionKey},
@@ -75,6 +78,8 @@ pub struct Request {
     /// `None` if the transport cannot match a cancellation to its request.
     pub session: Option<SessionKey>,
     pub requests: Arc<Requests>,
+    /// Set only over stdio.
+    pub connection: Option<Arc<Connection>>,
     /// Set only over HTTP. Cancelled when the server shuts down.
     pub server_stop: Option<CancellationToken>,
     pub console_url: String,
@@ -126,6 +131,27 @@ pub enum Outcome {
 }
 
 impl Outcome {
+    /// Returns whether the call waits or has failed because of its server's state.
+    pub fn is_stopped_by_server(&self) -> bool {
+        let Self::Execution { output, .. } = self else {
+            return false;
+        };
+        let mut steps = output.execution.steps.iter().flatten();
+        let has_failed = steps.any(|it| {
+            let error = it.error_code.as_deref().and_then(StepError::parse);
+            it.status != StepStatus::Completed
+                && matches!(
+                    error,
+                    Some(
+                        StepError::ToolUnreachable
+                            | StepError::ToolUnauthorized
+                            | StepError::CredentialsUnavailable
+                    )
+                )
+        });
+        has_failed || result::reasons(output).any(|it| it.kind == Standing::Worker)
+    }
+
     /// Returns whether the intent was rejected, or failed before it had a plan.
     pub fn has_no_plan(&self) -> bool {
         match self {
@@ -239,7 +265,7 @@ impl Request {
         let mut body = json!({
             "workspaceId": self.api.workspace, "text": intent.text, "channelKey": contracts::operations::intent::MCP_CHANNEL,
             "mode": intent.mode, "join": join, "waitMs": wait_ms,
-            "requestId": self.request_id(),
+            "requestId": self.request_id(), "localClientKey": self.client_key().await?,
         });
         if let Value::Object(fields) = &mut body {
             fields.retain(|_, value| !value.is_null());
@@ -309,6 +335,16 @@ impl Request {
         Ok(Outcome::Execution {
             output: Box::new(output),
             replay,
+        })
+    }
+
+    async fn client_key(&self) -> Result<Option<Fingerprint>, ErrorData> {
+        let Some(connection) = &self.connection else {
+            return Ok(None);
+        };
+        let key = connection.client_key(&self.context).await;
+        key.map_err(|it| {
+            ErrorData::internal_error(format!("nothing was run: {}", it.chain()), None)
         })
     }
 

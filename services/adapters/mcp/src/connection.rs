@@ -2,27 +2,34 @@
 //! may restart at another address.
 
 use std::{
-    pin::Pin,
     sync::atomic::{AtomicBool, Ordering},
     time::Duration,
 };
 
 use client::{api::Api, failure::Failure, feed::Feed};
-use contracts::registry::OperationName;
+use contracts::{
+    ids::{Fingerprint, SkillKey},
+    registry::OperationName,
+};
+use rmcp::{
+    RoleServer,
+    model::{CallToolRequestParams, InputRequiredResult},
+    service::RequestContext,
+};
 use serde_json::{Value, json};
+
+use crate::local::{ClientRoots, LocalPlane};
 
 /// The feed of events that change the set of offered actions.
 pub const LIST_CHANGES: &str = "/v1/events?type=skill.installed,skill.disabled,policy.activated";
 
 const RECONNECT_AFTER: Duration = Duration::from_millis(500);
 
-type Starting = Pin<Box<dyn Future<Output = ()> + Send>>;
-
 pub struct Connection {
     /// Returns a client for the current address and token.
     source: Box<dyn Fn() -> Result<Api, Failure> + Send + Sync>,
-    /// Starts a stopped control plane, if that is allowed.
-    starter: Option<Box<dyn Fn() -> Starting + Send + Sync>>,
+    local: Option<Box<dyn LocalPlane>>,
+    pub(crate) roots: ClientRoots,
     /// Whether the agent's lists may be out of date.
     has_missed_changes: AtomicBool,
 }
@@ -31,27 +38,58 @@ impl Connection {
     pub fn new(source: impl Fn() -> Result<Api, Failure> + Send + Sync + 'static) -> Self {
         Self {
             source: Box::new(source),
-            starter: None,
+            local: None,
+            roots: ClientRoots::default(),
             has_missed_changes: AtomicBool::new(false),
         }
     }
 
     #[must_use]
-    pub fn with_starter<F: Future<Output = ()> + Send + 'static>(
-        self,
-        start: impl Fn() -> F + Send + Sync + 'static,
-    ) -> Self {
+    pub fn with_local(self, local: impl LocalPlane + 'static) -> Self {
         Self {
-            starter: Some(Box::new(move || Box::pin(start()))),
+            local: Some(Box::new(local)),
             ..self
         }
     }
 
     /// Returns at once if the control plane is running.
     pub async fn start(&self) {
-        if let Some(start) = &self.starter {
-            start().await;
+        if let Some(local) = &self.local {
+            local.start().await;
         }
+    }
+
+    /// Returns the secret with which a call gets this client's environment and roots, if a tool needs them.
+    pub(crate) async fn client_key(
+        &self,
+        context: &RequestContext<RoleServer>,
+    ) -> Result<Option<Fingerprint>, Failure> {
+        match self.local.as_ref().filter(|it| it.inherits()) {
+            Some(local) => local.share(self.roots.get(context).await).map(Some),
+            None => Ok(None),
+        }
+    }
+
+    /// Returns the question for the client's roots, if a call cannot be made without them.
+    pub(crate) async fn ask_for_roots(
+        &self,
+        context: &RequestContext<RoleServer>,
+        call: &mut CallToolRequestParams,
+    ) -> Option<InputRequiredResult> {
+        self.local.as_ref().filter(|it| it.inherits())?;
+        self.roots.exchange(context, call).await
+    }
+
+    pub(crate) fn announced_name(&self, skill: Option<&SkillKey>) -> Option<String> {
+        self.local.as_ref()?.announced_name(skill?)
+    }
+
+    /// Tells the agent why a tool's server does not work.
+    pub(crate) async fn diagnosis(&self, skill: Option<&SkillKey>) -> Option<String> {
+        let problem = self.local.as_ref()?.diagnose(skill?).await?;
+        Some(format!(
+            "Note from the control plane: tell the user that {problem}"
+        ))
     }
 
     pub fn api(&self) -> Result<Api, Failure> {

@@ -3,16 +3,18 @@
 use std::{fmt::Write as _, sync::Arc, time::Duration};
 
 use client::api::Api;
+use contracts::ids::SkillKey;
 use rmcp::{
     ErrorData, RoleServer, ServerHandler,
     model::{
         CallToolRequestParams, CallToolResponse, CancelTaskParams, CancelledNotificationParam,
-        CompleteRequestParams, CompleteResult, CustomRequest, CustomResult, DiscoverResult,
-        ErrorCode, GetPromptRequestParams, GetPromptResponse, GetTaskParams, GetTaskResult,
-        Implementation, InitializeRequestParams, InitializeResult, ListPromptsResult,
-        ListResourceTemplatesResult, ListResourcesResult, ListToolsResult, PaginatedRequestParams,
-        ReadResourceRequestParams, ReadResourceResponse, ServerCapabilities, ServerConfig,
-        SubscribeRequestParams, SubscriptionFilter, UnsubscribeRequestParams, UpdateTaskParams,
+        CompleteRequestParams, CompleteResult, ContentBlock, CustomRequest, CustomResult,
+        DiscoverResult, ErrorCode, GetPromptRequestParams, GetPromptResponse, GetTaskParams,
+        GetTaskResult, Implementation, InitializeRequestParams, InitializeResult,
+        ListPromptsResult, ListResourceTemplatesResult, ListResourcesResult, ListToolsResult,
+        PaginatedRequestParams, ReadResourceRequestParams, ReadResourceResponse,
+        ServerCapabilities, ServerConfig, SubscribeRequestParams, SubscriptionFilter,
+        UnsubscribeRequestParams, UpdateTaskParams,
     },
     service::{NotificationContext, RequestContext, SubscriptionContext},
 };
@@ -46,6 +48,9 @@ const INSTRUCTIONS: &str = "Policy evaluates every tool call before it has an ef
 
 const NOT_RUNNING: &str = "The control plane is not running, so nothing was done for this request. Earlier calls may have run. \
     Ask the user to run `controlplane up`, and then repeat this request.";
+
+const NO_TOOLS_YET: &str = "If this server offers no tools, its control plane is not running: tell the user to run \
+    `controlplane up` in the project.";
 
 #[derive(Clone)]
 pub struct AgentServer {
@@ -121,6 +126,7 @@ impl AgentServer {
             context,
             session,
             requests: Arc::clone(&self.requests),
+            connection: self.connection().cloned(),
             server_stop,
             console_url,
             received: Instant::now(),
@@ -128,6 +134,35 @@ impl AgentServer {
             resumed: None,
             wait: wait.unwrap_or(self.wait),
         })
+    }
+
+    const fn connection(&self) -> Option<&Arc<Connection>> {
+        match &self.transport {
+            Transport::Stdio(connection, _) => Some(connection),
+            Transport::Http { .. } => None,
+        }
+    }
+
+    /// The view of one skill takes the name of its server.
+    fn announce(&self, info: &mut ServerConfig) {
+        if let Transport::Stdio(connection, view) = &self.transport
+            && let Some(name) = connection.announced_name(view.skill.as_ref())
+        {
+            info.server_info.name = name;
+        }
+    }
+
+    /// Only the owner's own clients learn a server's error, which can contain anything.
+    async fn diagnosis(&self, skill: Option<&SkillKey>) -> Option<String> {
+        self.connection()?.diagnosis(skill).await
+    }
+
+    async fn unknown_tool(&self, request: &Request, name: &str) -> ErrorData {
+        let mut error = catalogue::unknown_tool(&request.api, &request.view, name).await;
+        if let Some(note) = self.diagnosis(request.view.skill_of(name).as_ref()).await {
+            error.message = format!("{}\n{note}", error.message).into();
+        }
+        error
     }
 
     async fn is_down(&self) -> bool {
@@ -171,7 +206,7 @@ impl AgentServer {
             };
         }
         let Some(mut tool) = found else {
-            return Err(catalogue::unknown_tool(api, view, name).await);
+            return Err(self.unknown_tool(request, name).await);
         };
         check_call_id_spelling(&arguments, &tool.action.input)?;
         let outcome = request.call_action(&tool.action, arguments).await?;
@@ -180,13 +215,20 @@ impl AgentServer {
             match self.tools.refresh(api, view, name).await {
                 Ok(Some(current)) => tool = current,
                 Ok(None) if outcome.has_no_plan() => {
-                    return Err(catalogue::unknown_tool(api, view, name).await);
+                    return Err(self.unknown_tool(request, name).await);
                 }
                 // The call may have had an effect, so its outcome must be returned.
                 Ok(None) | Err(_) => {}
             }
         }
-        plans::respond(request, outcome, tool.has_output_schema)
+        let skill = Some(&tool.action.skill_key).filter(|_key| outcome.is_stopped_by_server());
+        let mut response = plans::respond(request, outcome, tool.has_output_schema)?;
+        if let CallToolResponse::Complete(result) = &mut response {
+            result
+                .content
+                .extend(self.diagnosis(skill).await.map(ContentBlock::text));
+        }
+        Ok(response)
     }
 
     /// Returns the state of the request's session. Over stdio, it is available while the control plane is not.
@@ -209,7 +251,9 @@ impl AgentServer {
             let message =
                 format!("unknown skill `{skill}`: use a key from `controlplane skill list`");
             match self.transport {
-                Transport::Stdio(..) => eprintln!("{message}"),
+                Transport::Stdio(..) => {
+                    eprintln!("{}", self.diagnosis(Some(skill)).await.unwrap_or(message));
+                }
                 Transport::Http { .. } => return Err(ErrorData::invalid_params(message, None)),
             }
         }
@@ -226,7 +270,11 @@ impl AgentServer {
         let Ok(request) = self.request(context) else {
             let has_one_skill =
                 matches!(&self.transport, Transport::Stdio(_, view) if view.skill.is_some());
-            return Ok((!has_one_skill).then_some(all));
+            return Ok(Some(if has_one_skill {
+                NO_TOOLS_YET.to_owned()
+            } else {
+                format!("{all}\n\n{NO_TOOLS_YET}")
+            }));
         };
         self.check_skill(&request).await?;
         let selection = Selection::offered(request.view.skill.clone()).imported();
@@ -235,7 +283,11 @@ impl AgentServer {
             .unwrap_or_default()
             .instructions;
         if let Some(skill) = &request.view.skill {
-            return Ok(servers.remove(skill));
+            let texts = servers
+                .remove(skill)
+                .into_iter()
+                .chain(self.diagnosis(Some(skill)).await);
+            return Ok(texts.reduce(|own, note| format!("{own}\n\n{note}")));
         }
         for (skill, instructions) in servers {
             let prefix = catalogue::qualify_name(&skill, "x");
@@ -278,6 +330,7 @@ impl ServerHandler for AgentServer {
     ) -> Result<InitializeResult, ErrorData> {
         context.peer.set_peer_info(params.clone());
         let mut info = self.negotiate_initialize(&params)?;
+        self.announce(&mut info);
         info.instructions = self.instructions(context).await?;
         Ok(info)
     }
@@ -287,6 +340,7 @@ impl ServerHandler for AgentServer {
         context: RequestContext<RoleServer>,
     ) -> Result<DiscoverResult, ErrorData> {
         let mut info = self.get_info();
+        self.announce(&mut info);
         info.instructions = self.instructions(context).await?;
         let versions = self.supported_protocol_versions().into_owned();
         Ok(DiscoverResult::from_server_info(versions, info))
@@ -306,6 +360,12 @@ impl ServerHandler for AgentServer {
                 }
             }
         });
+    }
+
+    async fn on_roots_list_changed(&self, _: NotificationContext<RoleServer>) {
+        if let Some(connection) = self.connection() {
+            connection.roots.forget().await;
+        }
     }
 
     fn accepted_subscription_filter(
@@ -436,11 +496,14 @@ impl ServerHandler for AgentServer {
 
     async fn call_tool(
         &self,
-        params: CallToolRequestParams,
+        mut params: CallToolRequestParams,
         context: RequestContext<RoleServer>,
     ) -> Result<CallToolResponse, ErrorData> {
-        if let Transport::Stdio(connection, _) = &self.transport {
+        if let Some(connection) = self.connection() {
             connection.start().await;
+            if let Some(question) = connection.ask_for_roots(&context, &mut params).await {
+                return Ok(CallToolResponse::InputRequired(question));
+            }
         }
         let mut request = match self.request(context) {
             Err(_) if self.is_down().await => return Ok(result::error(NOT_RUNNING).into()),

@@ -14,7 +14,7 @@
 //! * `trace`: the caller's trace context; [`authorization`]: how clients sign in
 //! * [`requests`]: cancelled requests and closed sessions
 //! * [`http`]: the HTTP endpoint, where each caller has its own token; [`stdio`]: a single local client;
-//!   [`connection`]: finds its control plane
+//!   [`connection`]: finds its control plane; [`local`]: starts it, and shares the client's environment with it
 //!
 //! Results do not depend on in-memory state, so any replica can serve any request. By design, there is no tool for
 //! voting: an agent never approves.
@@ -30,6 +30,7 @@ pub mod elicitation;
 pub mod handler;
 pub mod http;
 mod identities;
+pub mod local;
 mod logging;
 mod notices;
 pub mod numbers;

@@ -250,12 +250,9 @@ result.structured_content = None;
             "NOT EXECUTED YET"
         };
         format!(
-            "{headline}: this call is pending as execution {id}. {}\n{}\nIt continues automatically, so do \
-             not call the tool again. Pending calls can run in any order: make no call that depends on this \
-             one until you have its result. To get its result, call `wait_for_result` with \
-             {{\"executionId\": \"{id}\"}}. If it is still pending after a few waits, stop, give the user \
-             the link, and call `wait_for_result` again later.",
-            describe_state(self.output),
+            "{headline}. {}\n{}\nIt continues automatically: do not repeat it, and make no call that depends on it yet. Get \
+             its result from `wait_for_result` with {{\"executionId\": \"{id}\"}}; if it stays pending, give the user the link.",
+            describe_wait(self.output),
             self.link()
         )
     }
@@ -499,6 +496,23 @@ fn describe_state(output: &GetOutput) -> String {
     let reasons = reasons(output).filter(|it| !(is_failed && it.kind == Standing::InDoubt));
     let sentences: Vec<&str> = reasons.map(|it| it.text.as_str()).collect();
     sentences.join(" ")
+}
+
+/// Describes a call that has just been made. Its agent knows of no steps, and has no use for the times.
+fn describe_wait(output: &GetOutput) -> String {
+    let mut text = describe_state(output);
+    for reason in reasons(output).filter(|it| it.kind == Standing::Approval) {
+        let times = [
+            reason.since.map(|it| format!(" since {it}")),
+            reason.until.map(|it| format!(" (until {it})")),
+        ];
+        for time in times.into_iter().flatten() {
+            text = text.replace(&time, "");
+        }
+    }
+    let step = format!("Step `{}`", contracts::operations::intent::CALL_STEP);
+    text.replace(&format!("{step} has been"), "The call is")
+        .replace(&step, "The call")
 }
 
 /// Returns the result of a finished execution. If the step completed, its output is returned even if the run was

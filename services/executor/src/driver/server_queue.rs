@@ -156,6 +156,7 @@ impl ServerQueue {
             action: step.planned.action.clone(),
             idempotency_key: started.idempotency_key.to_string(),
             session: known.requester_of(started).session,
+            local_client: known.intent.local_client.clone(),
         };
         let at_server = self.usage.enter(subject.clone());
         let has_waited = step

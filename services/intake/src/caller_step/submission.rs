@@ -118,6 +118,7 @@ impl CallRequest {
                 repeats: None,
                 epoch: None,
                 request_id: None,
+                local_client: None,
                 cloud_event: None,
                 confirmation: input.confirmation.clone(),
                 schedule: None,

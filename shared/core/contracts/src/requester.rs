@@ -27,6 +27,9 @@ pub struct Requester {
     /// Calls may share state, such as a session, only if this value is equal. It differs between principals, end users
     /// and connections.
     pub session: Digest,
+    /// The MCP client on the owner's machine that made the call.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub local_client: Option<Fingerprint>,
     /// The [`SessionReply::session`] that the call was approved or queued for. It must not run in another one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub approved_session: Option<Fingerprint>,
@@ -38,6 +41,11 @@ pub struct Requester {
     pub is_after_restore: bool,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub relies_on: Option<Reliance>,
+}
+
+/// Returns the ID of the local client that has this secret key.
+pub fn local_client_id(key: &Fingerprint) -> Fingerprint {
+    Fingerprint::of(Digest::of(key.as_str().as_bytes()))
 }
 
 /// The last token of the subject of a [`SessionRequest`].

@@ -28,6 +28,8 @@ pub struct TurnRequest {
     pub idempotency_key: String,
     /// The call's [`Requester::session`](crate::requester::Requester::session).
     pub session: Digest,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub local_client: Option<Fingerprint>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]

@@ -139,6 +139,7 @@ impl Request {
             repeats: None,
             epoch: None,
             request_id: None,
+            local_client: None,
             cloud_event: None,
         })
     }

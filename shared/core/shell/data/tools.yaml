@@ -18,6 +18,10 @@ tools:
     # Copilot CLI. `sql` is the session's list of things to do.
     - task|update_todo|report_intent|skill|task_complete|read_bash|list_bash|stop_bash|read_agent|write_agent|sql
     - fetch_copilot_cli_documentation
+    # Copilot in VS Code
+    - manage_todo_list|runSubagent|search_subagent|semantic_search|search_workspace_symbols|list_code_usages|vscode_listCodeUsages
+    - get_errors|get_changed_files|get_terminal_output|await_terminal|get_task_output|terminal_selection|terminal_last_command
+    - test_search|test_failure|read_project_structure|get_search_view_results|get_vscode_api|vscode_askQuestions
     # A search goes to the agent's vendor, who receives the whole conversation anyway.
     - WebSearch|web_search|google_web_search
   build:

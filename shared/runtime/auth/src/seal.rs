@@ -30,6 +30,7 @@ pub enum Purpose {
     Invitation,
     Fingerprint,
     BrokerPasswords,
+    LocalClient,
 }
 
 impl Purpose {
@@ -48,6 +49,7 @@ impl Purpose {
             Self::Invitation => b"control-plane invitation 1",
             Self::Fingerprint => b"control-plane fingerprint 1",
             Self::BrokerPasswords => b"control-plane broker passwords 1",
+            Self::LocalClient => b"control-plane local client 1",
         }
     }
 }

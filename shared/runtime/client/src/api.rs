@@ -110,7 +110,16 @@ impl TokenClient {
 
     /// Requests the path of a link that signs a browser in with the token, once.
     pub async fn sign_in_link(&self) -> Result<String, Failure> {
-        let url = format!("{}{SIGN_IN_LINKS}", self.commands_url);
+        self.request_link("").await
+    }
+
+    /// With the administrator's token from the context of `up`, requests a link that can vote as any of its approvers.
+    pub async fn owner_link(&self) -> Result<String, Failure> {
+        self.request_link("/owner").await
+    }
+
+    async fn request_link(&self, kind: &str) -> Result<String, Failure> {
+        let url = format!("{}{SIGN_IN_LINKS}{kind}", self.commands_url);
         let request = self.http.post(&url).timeout(REQUEST_TIMEOUT);
         let path = self.send(&url, request).await?.json().await;
         path.map_err(|error| invalid_response(&url, error))

@@ -18,6 +18,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::{failure::Failure, secrets::write_private_json};
 
+/// The data directory of `up`, unless another is specified.
+pub const DATA_DIRECTORY: &str = ".control-plane";
+
 /// The context file used when none is specified.
 pub const DEFAULT_FILE: &str = ".control-plane/context.json";
 
@@ -41,7 +44,7 @@ pub const AGENT_HOST: &str = "agent-host";
 /// Returns whether the current directory has a local control plane. A stopped one has no context file, but still
 /// counts, so that commands meant for it never reach another control plane.
 pub fn has_local_control_plane() -> bool {
-    Path::new(DEFAULT_FILE).parent().is_some_and(Path::is_dir)
+    Path::new(DATA_DIRECTORY).is_dir()
 }
 
 pub fn enclosing_project_context() -> Option<PathBuf> {

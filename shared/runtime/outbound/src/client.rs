@@ -19,6 +19,8 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 /// moment is lost, and its outcome is unknown.
 const IDLE_MAX: Duration = Duration::from_secs(1);
 
+const REDIRECTS_MAX: usize = 5;
+
 /// Client settings. By default, proxies are read from the environment and private addresses are rejected.
 #[derive(Clone)]
 pub struct Options {
@@ -26,6 +28,10 @@ pub struct Options {
     pub allow_private: bool,
     pub tls: Tls,
     pub proxies: Proxies,
+    /// Certificate authorities to trust besides the system's.
+    pub extra_ca_file: Option<PathBuf>,
+    /// Whether to repeat a request at another address of the same server, after status 307 or 308.
+    pub follows_redirects: bool,
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -53,6 +59,8 @@ impl Default for Options {
             allow_private: false,
             tls: Tls::default(),
             proxies: Proxies::from_environment(),
+            extra_ca_file: None,
+            follows_redirects: false,
         }
     }
 }
@@ -72,7 +80,7 @@ impl Options {
         self.builder(url)?.build().map_err(SetupError::Client)
     }
 
-    /// Returns a client builder for the server at `url`. The client does not follow redirects and has no request
+    /// Returns a client builder for the server at `url`. The client has no request
     /// timeout. Unless `allow_private` is set, use it only for the origin of `url`.
     pub fn builder(&self, url: &Url) -> Result<ClientBuilder, SetupError> {
         // Install the `rustls` crypto provider. This fails if one is already installed, which is harmless.
@@ -97,7 +105,7 @@ impl Options {
             .user_agent(USER_AGENT)
             .connect_timeout(CONNECT_TIMEOUT)
             .pool_idle_timeout(IDLE_MAX)
-            .redirect(redirect::Policy::none())
+            .redirect(self.redirect_policy(url))
             .proxy(Proxy::custom(route));
         if !self.allow_private {
             let proxy = proxy.as_ref().and_then(Url::host_str).map(str::to_owned);
@@ -108,6 +116,28 @@ impl Options {
             builder = builder.connector_layer(ViaProxy::new(proxy, guarded));
         }
         let is_encrypted = proxy.iter().chain([url]).any(|url| url.scheme() == "https");
+        if let Some(file) = self.extra_ca_file.as_ref().filter(|_file| is_encrypted) {
+            builder = builder.tls_certs_merge(crate::tls::authorities(file)?);
+        }
         self.tls.configure(builder, is_encrypted)
+    }
+
+    /// Other statuses would turn a `POST` into a `GET`, and another origin must not receive the credentials.
+    fn redirect_policy(&self, url: &Url) -> redirect::Policy {
+        if !self.follows_redirects {
+            return redirect::Policy::none();
+        }
+        let origin = url.origin();
+        redirect::Policy::custom(move |attempt| {
+            let keeps_method = matches!(attempt.status().as_u16(), 307 | 308);
+            if keeps_method
+                && attempt.url().origin() == origin
+                && attempt.previous().len() <= REDIRECTS_MAX
+            {
+                attempt.follow()
+            } else {
+                attempt.stop()
+            }
+        })
     }
 }

@@ -6,8 +6,8 @@
 //! * [`cause`], [`retry_after`]: why a request failed, and when to retry it
 //! * [`secret`]: secrets in files and variables
 //!
-//! By design, clients do not follow redirects, which could lead anywhere, and do not retry, because only the caller
-//! knows whether a retry is safe.
+//! By design, clients follow no redirect to another host, and do not retry, because only the caller knows whether a
+//! retry is safe.
 
 pub mod address;
 mod client;

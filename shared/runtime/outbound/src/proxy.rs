@@ -18,13 +18,20 @@ use crate::{
     address::{self, PrivateAddressError},
 };
 
-/// The values of the proxy variables. It does not implement `Debug`, because a proxy URL may contain a password.
-#[derive(Clone, Default)]
+/// The values of the proxy variables.
+#[derive(Clone, Default, PartialEq, Eq)]
 pub struct Proxies {
     pub https: Option<String>,
     pub http: Option<String>,
     /// Comma-separated domains, IP addresses and CIDR ranges to connect to directly, or `*`.
     pub no_proxy: Option<String>,
+}
+
+/// A proxy's URL may contain a password.
+impl std::fmt::Debug for Proxies {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Proxies").finish_non_exhaustive()
+    }
 }
 
 impl Proxies {
@@ -33,8 +40,12 @@ impl Proxies {
         reason = "proxies are configured through the environment by convention"
     )]
     pub fn from_environment() -> Self {
+        Self::from_variables(|name| env::var(name).ok())
+    }
+
+    pub fn from_variables(variable: impl Fn(&str) -> Option<String>) -> Self {
         let read = |name: &str| {
-            let values = [env::var(name), env::var(name.to_ascii_lowercase())];
+            let values = [variable(name), variable(&name.to_ascii_lowercase())];
             values
                 .into_iter()
                 .flatten()

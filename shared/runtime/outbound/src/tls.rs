@@ -98,6 +98,11 @@ impl Tls {
     }
 }
 
+pub(crate) fn authorities(file: &Path) -> Result<Vec<Certificate>, SetupError> {
+    let pem = certificates(file, "a certificate authority")?;
+    Certificate::from_pem_bundle(&pem).map_err(SetupError::Client)
+}
+
 fn certificates(path: &Path, role: &'static str) -> Result<Vec<u8>, SetupError> {
     let pem = read(path, role)?;
     match Certificate::from_pem_bundle(&pem) {

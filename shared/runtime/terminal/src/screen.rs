@@ -21,6 +21,13 @@ pub struct Screen {
     json: bool,
     color: bool,
     notes_to_stderr: bool,
+    details: Details,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Details {
+    Shown,
+    Hidden,
 }
 
 /// The maximum width of a table cell, wide enough for a full digest.
@@ -39,6 +46,7 @@ impl Screen {
             json,
             color: !json && !no_color && io::stdout().is_terminal(),
             notes_to_stderr: false,
+            details: Details::Shown,
         }
     }
 
@@ -49,6 +57,17 @@ impl Screen {
             notes_to_stderr: true,
             ..self
         }
+    }
+
+    /// Returns a screen whose text omits [details](Self::detail), if `is_brief` is set.
+    #[must_use]
+    pub fn briefly(self, is_brief: bool) -> Self {
+        let details = if is_brief && !self.json {
+            Details::Hidden
+        } else {
+            Details::Shown
+        };
+        Self { details, ..self }
     }
 
     pub fn is_json(self) -> bool {
@@ -83,6 +102,13 @@ impl Screen {
             let _ = writeln!(io::stderr().lock(), "{line}");
         } else {
             print_line(&line);
+        }
+    }
+
+    /// Prints a progress message about internals, which needs no action.
+    pub fn detail(self, topic: &str, text: &str) {
+        if self.details == Details::Shown {
+            self.note(topic, text);
         }
     }
 

@@ -201,6 +201,13 @@ class Copilot(Agent):
     def write(self, path: str) -> str:
         return self.call("create", {"path": str(self.project / path), "file_text": "hello\n"})
 
+    def add_server(self, name: str, server: Json, denied: str) -> Path:
+        tools = [it for it in ("stock", "account", "customers", "surroundings") if it != denied]
+        return self.save_in_project(".mcp.json", json.dumps({"mcpServers": {name: server | {"tools": tools}}}, indent=2))
+
+    def call_server(self, server: str, tool: str) -> str:
+        return self.call(f"{server}-{tool}", {})
+
 
 class ClaudeCode(Agent):
     """Runs as in an editor, which shows Claude Code's permission prompts and returns the user's answers."""

@@ -11,8 +11,10 @@ from pathlib import Path
 from coding_agents.agents import Agent, Codex
 from harness import WITHIN_S, expect
 
-TOOLS = ("stock", "account", "customers")
+TOOLS = ("stock", "account", "customers", "surroundings")
 WAITING_TOOLS = ("wait_for_result", "cancel_execution")
+# The variables whose values differ each time that an agent starts.
+PER_SESSION = re.compile("SESSION|_PID$|SOCKET|^PATH$")
 TOKEN = "not-for-git-3141592653"
 
 
@@ -22,6 +24,8 @@ class Observation:
     results: list[str]
     # The server's own record.
     calls: list[str]
+    environment: dict[str, str]
+    roots: list[str]
 
 
 class Comparison:
@@ -30,6 +34,7 @@ class Comparison:
     def __init__(self, agent: Agent) -> None:
         self.agent = agent
         self.calls = agent.project.parent / "calls"
+        agent.env |= {"AWS_PROFILE": "staging", "OTHER_API_KEY": "only-for-some-clients"}
 
     def parts(self) -> list[tuple[str, Callable[[], None]]]:
         return [
@@ -52,14 +57,18 @@ class Comparison:
         self.agent.start()
         results = [self.agent.call_server("my-shop", tool) for tool in TOOLS]
         # Claude Code lists the tools in a message. Codex lists none until the model searches, so only its calls count.
-        names = set(re.findall(r"mcp_+my-shop\w*", self.agent.model.first_request))
+        names = set(re.findall(r"(?:mcp_+my-shop|my-shop-)\w*", self.agent.model.first_request))
         offered = [it for it in names if not it.endswith(WAITING_TOOLS)]
         expect(bool(offered) or isinstance(self.agent, Codex), "the model is not offered the server")
         self.agent.finish()
         facts = ("42 stock", "the account is staging", "42 customers")
         seen = [fact for fact in facts if any(fact in it for it in results)]
         expect(seen == list(facts[:2]), "the results are wrong", "\n".join(results))
-        return Observation(sorted(offered), seen, self.calls.read_text().split())
+        found = json.loads(self.calls.with_suffix(".json").read_text())
+        environment = {name: "" if PER_SESSION.search(name) else it for name, it in found["environment"].items()}
+        # A server gets its own directory from a client without roots.
+        roots = found["roots"] or [self.agent.project.as_uri()]
+        return Observation(sorted(offered), seen, self.calls.read_text().split(), environment, roots)
 
     def use_directly(self) -> None:
         variables = {"CALLS": str(self.calls), "ACCOUNT": "staging", "API_TOKEN": TOKEN}
@@ -67,7 +76,7 @@ class Comparison:
         self.file = self.agent.add_server("my-shop", server, denied="customers")
         self.original = self.file.read_bytes()
         self.direct = self.observe()
-        expect(self.direct.calls == ["stock", "account"], "the client does not deny the tool", str(self.direct))
+        expect(self.direct.calls == ["stock", "account", "surroundings"], "the client does not deny the tool", str(self.direct))
 
     def expect_same(self) -> None:
         observed = self.observe()
@@ -79,7 +88,8 @@ class Comparison:
         expect(TOKEN not in texts, "the token is in a file that git gets", texts)
         log = self.agent.project.parent / "up.log"
         command = ["controlplane", "up", "--listen", "127.0.0.1:0"]
-        self.up = self.agent.processes.start(command, log, cwd=self.agent.project, env=self.agent.env)
+        shell = self.agent.env | {"AWS_PROFILE": "production", "KUBECONFIG": "production"}
+        self.up = self.agent.processes.start(command, log, cwd=self.agent.project, env=shell)
         self.agent.processes.until(self.up, log, "Press Ctrl-C to stop.")
         self.expect_same()
         logged = self.controlplane("log")

@@ -1,18 +1,21 @@
 """An agent that uses the official MCP SDK to call tools of a control plane, or of a server started by a command.
 
 Reads calls from standard input, one JSON object per line with `tool` and `arguments`. Prints each result as a line.
+If `AGENT_ROOTS` names a file, it offers the roots in it, and uses the protocol mode in `AGENT_MODE`.
 """
 
 import asyncio
 import json
 import os
 import sys
+from pathlib import Path
 from typing import Any
 
 import httpx2
 from mcp import Client
 from mcp.client.stdio import StdioServerParameters, stdio_client
 from mcp.client.streamable_http import streamable_http_client
+from mcp.types import ListRootsResult
 
 
 async def main() -> None:
@@ -28,12 +31,22 @@ async def ignore_progress(progress: float, total: float | None, message: str | N
     """Its presence makes the SDK send a progress token."""
 
 
+async def list_roots(context: Any) -> ListRootsResult:
+    del context
+    return ListRootsResult.model_validate_json(Path(os.environ["AGENT_ROOTS"]).read_text())
+
+
 async def call(server: Any) -> None:
-    async with Client(server) as client:
+    options: dict[str, Any] = {}
+    if "AGENT_ROOTS" in os.environ:
+        options = {"list_roots_callback": list_roots, "mode": os.environ["AGENT_MODE"]}
+    async with Client(server, **options) as client:
         tools = (await client.list_tools()).tools
         print(json.dumps([tool.name for tool in tools]), flush=True)
         for line in iter(sys.stdin.readline, ""):
             call = json.loads(line)
+            if options.get("mode") == "legacy":
+                await client.send_roots_list_changed()
             callback = ignore_progress if call.get("progress") else None
             result = await client.call_tool(call["tool"], call["arguments"], progress_callback=callback)
             while (execution := (result.meta or {}).get("control-plane/execution", {})).get("status") == "pending":

@@ -25,6 +25,7 @@ pub fn submission(actor: Actor, text: &str) -> Submission {
         repeats: None,
         epoch: None,
         request_id: None,
+        local_client: None,
         cloud_event: None,
         confirmation: None,
         schedule: None,

@@ -38,11 +38,10 @@ impl ProjectArgs {
 
 /// Parses a date in UTC, `today`, `yesterday`, a timestamp, or a duration before now.
 pub fn parse_timestamp(text: &str) -> Result<Timestamp, String> {
-    const DAY_MS: i64 = 24 * 60 * 60 * 1000;
     for (name, days_ago) in [("today", 0), ("yesterday", 1)] {
         if text.eq_ignore_ascii_case(name) {
-            let day = System.now().as_millis().div_euclid(DAY_MS) - days_ago;
-            return Ok(Timestamp::from_millis(day * DAY_MS));
+            let start = crate::local_time::start_of_day(System.now(), days_ago);
+            return start.ok_or_else(|| "the clock is out of range".to_owned());
         }
     }
     parse_time(text, |ms| {

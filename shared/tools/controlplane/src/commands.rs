@@ -255,6 +255,8 @@ pub async fn run(arguments: Vec<OsString>) -> ExitCode {
     let result = async {
         if line.command.starts_project() {
             Box::pin(crate::on_demand::start(&global, START_TIMEOUT)).await?;
+        } else {
+            crate::on_demand::restore_links(&global);
         }
         let command = if prefixes.is_empty() {
             line.command

@@ -16,6 +16,7 @@ pub mod base_version;
 pub mod bundle_files;
 pub mod commands;
 mod help;
+mod local_time;
 pub mod manifests;
 pub mod offline_files;
 mod on_demand;

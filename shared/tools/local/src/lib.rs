@@ -7,6 +7,7 @@
 //! * [`gateway_replica`]: the gateway; [`gateway_service`]: its own process; [`applied_channels`]: its channels
 //! * [`applied_notifications`]: the notifier with a project's destinations
 //! * [`runner`]: runs the applied tools of a project; [`worker_login`]: how workers reach the broker
+//! * [`local_clients`]: passes the environment of the owner's MCP clients to the runner
 //! * [`follower`]: how runners and gateways learn what is applied
 
 pub mod applied_channels;
@@ -16,6 +17,7 @@ pub mod follower;
 pub mod gateway_replica;
 pub mod gateway_service;
 pub mod listener;
+pub mod local_clients;
 pub mod runner;
 pub mod skill_project;
 pub mod up;

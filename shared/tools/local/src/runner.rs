@@ -5,11 +5,13 @@
 //!
 //! * `copy`: this host's copy of the project
 //! * `connections`: the tools that were connected in the console
+//! * `inheritance`: the servers that get their environment from a client
 //! * `tools`: decides what to start and stop
 //! * `serving`: runs one version of one tool
 
 mod connections;
 mod copy;
+mod inheritance;
 mod serving;
 mod tools;
 
@@ -23,7 +25,10 @@ use terminal::{screen::Screen, stop::Stop};
 use tokio::sync::Notify;
 use worker::Worker;
 
-use self::{connections::Connections, copy::ProjectCopy, serving::Shared, tools::Tools};
+use self::{
+    connections::Connections, copy::ProjectCopy, inheritance::Inheritance, serving::Shared,
+    tools::Tools,
+};
 use crate::{
     follower::{CHECK_IN_DENIED, Follower, User, lasting_id},
     worker_login::WorkerLogin,
@@ -37,6 +42,8 @@ pub struct Settings {
     pub login: WorkerLogin,
     /// Where to remember the servers that last matched, so that they start again while the copy has other edits.
     pub state: Option<PathBuf>,
+    /// The data directory of `up`, where local clients leave their environment.
+    pub data: Option<PathBuf>,
     pub scope: Scope,
     /// Whether the `AWS_*` variables are the storage's credentials, which functions must not inherit.
     pub withholds_aws: bool,
@@ -73,12 +80,14 @@ struct Runner {
 
 /// Runs until `stop`, and then lets the running calls finish.
 pub async fn run(settings: Settings, worker: Worker, screen: Screen, stop: &Stop) {
-    let copy = ProjectCopy::open(&settings).await;
+    let inheritance = Inheritance::new(&settings);
+    let copy = ProjectCopy::open(&settings, inheritance.clone()).await;
     let workspace = &settings.login.workspace;
     let follower = Follower::new(worker.clone(), workspace.clone(), User::Worker).await;
     let id = lasting_id(settings.state.as_deref()).unwrap_or(follower.id);
     let shared = Arc::new(Shared {
         placement: Placement::new(&worker, workspace.as_str(), id),
+        inheritance,
         settings,
         worker,
         screen,

@@ -187,7 +187,9 @@ impl Project {
             .current_dir(&self.root)
             .kill_on_drop(true);
         if self.withholds_aws {
-            remove_aws_credentials(&mut command);
+            for name in AWS_CREDENTIALS {
+                command.env_remove(name);
+            }
         }
         die_with_parent(&mut command);
         command
@@ -273,19 +275,15 @@ pub fn is_described_by(
     Ok(manifest.artifact.digest == format!("sha256:{code}"))
 }
 
-/// Removes the variables that contain AWS credentials, or with which a process can obtain them.
-fn remove_aws_credentials(command: &mut Command) {
-    for name in [
-        "AWS_ACCESS_KEY_ID",
-        "AWS_SECRET_ACCESS_KEY",
-        "AWS_SESSION_TOKEN",
-        "AWS_PROFILE",
-        "AWS_WEB_IDENTITY_TOKEN_FILE",
-        "AWS_CONTAINER_CREDENTIALS_RELATIVE_URI",
-        "AWS_CONTAINER_CREDENTIALS_FULL_URI",
-        "AWS_CONTAINER_AUTHORIZATION_TOKEN",
-        "AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE",
-    ] {
-        command.env_remove(name);
-    }
-}
+/// The variables that contain AWS credentials, or with which a process can obtain them.
+pub(crate) const AWS_CREDENTIALS: [&str; 9] = [
+    "AWS_ACCESS_KEY_ID",
+    "AWS_SECRET_ACCESS_KEY",
+    "AWS_SESSION_TOKEN",
+    "AWS_PROFILE",
+    "AWS_WEB_IDENTITY_TOKEN_FILE",
+    "AWS_CONTAINER_CREDENTIALS_RELATIVE_URI",
+    "AWS_CONTAINER_CREDENTIALS_FULL_URI",
+    "AWS_CONTAINER_AUTHORIZATION_TOKEN",
+    "AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE",
+];

@@ -66,7 +66,7 @@ use client::{
     failure::Failure,
     secrets::{random_secret, write_private},
 };
-use contracts::{event::Service, hold::HoldScope, ids::WorkspaceId, registry::Role};
+use contracts::{event::Service, hold::HoldScope, ids::WorkspaceId};
 use domain::catalogue::Catalogue;
 use edge::http::mcp::address::Address;
 use gateway::sign_in_links::SignInLinks;
@@ -103,7 +103,7 @@ pub use self::{
 /// A running control plane.
 pub struct LocalControlPlane {
     pub context: Context,
-    /// A one-time link that signs a browser in as the approver.
+    /// A one-time link that signs a browser in as the approver, and lets it choose another voter.
     pub sign_in: Option<String>,
     /// The passwords of the broker's users. Absent if the broker has no users.
     pub passwords: Option<Passwords>,
@@ -343,8 +343,7 @@ async fn start_services(
 
 /// Returns `None` if the approver is missing or revoked.
 async fn approver_link(links: &SignInLinks, context: &Context) -> Option<String> {
-    let approver = context.identities.get(Role::Approver.as_str())?;
-    let path = links.issue(&approver.token).await.ok()?;
+    let path = links.issue_for_owner(context).await.ok()?;
     Some(format!("{}{path}", context.url))
 }
 
@@ -382,7 +381,7 @@ fn ensure_session_key(directory: &Directory) -> anyhow::Result<()> {
 }
 
 fn note_log(screen: Screen, done: &str, is_republished: bool) {
-    screen.note("log", done);
+    screen.detail("log", done);
     if is_republished {
         let text =
             format!("stored events are republished under `events.` for the user `{EVENTS_READER}`");
@@ -392,10 +391,10 @@ fn note_log(screen: Screen, done: &str, is_republished: bool) {
 
 fn note_ready(screen: Screen, has_notifier: bool) {
     let text = "intake, planner, verifier, executor and projector are ready";
-    screen.note("services", text);
+    screen.detail("services", text);
     if has_notifier {
         let text = "the notifier is ready; configure notification rules with `notice set`";
-        screen.note("notices", text);
+        screen.detail("notices", text);
     }
 }
 
@@ -458,13 +457,10 @@ pub async fn shut_down(directory: &Directory, screen: Screen, children: Children
     let _ = std::fs::remove_file(directory.context());
     let _ = std::fs::remove_file(directory.root().join(HOOK_FILE));
     if !children.is_empty() {
-        let order = if children.brokers().is_empty() {
-            "the services"
-        } else {
-            "services first, then the broker"
-        };
-        let text = format!("{order}; press Ctrl-C again to kill the remaining processes");
-        screen.note("stopping", &text);
+        screen.note(
+            "stopping",
+            "press Ctrl-C again to kill the remaining processes",
+        );
         children.stop().await;
         screen.note("stopped", "all processes have exited");
     }

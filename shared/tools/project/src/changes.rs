@@ -6,14 +6,14 @@ mod roster;
 mod sections;
 mod tools;
 
-use contracts::{operations::policy::MESSAGE_CHARS_MAX, truncate};
+use contracts::{bundle::Bundle, operations::policy::MESSAGE_CHARS_MAX, truncate};
 use policy::exemptions::is_on_trial;
 use rules::{ownership::is_project_overridden, report::Subject, settings::settings};
 use serde::Serialize;
 
-pub(crate) use self::tools::stranded;
+pub use self::tools::stranded;
 use self::{
-    loosening::{looser_calls, total_changes},
+    loosening::{has_stricter_calls, looser_calls, total_changes},
     roster::roster_changes,
     sections::declared,
     tools::pinned_changes,
@@ -97,6 +97,25 @@ pub fn before_pinning(project: &Project, workspace: &Workspace) -> Vec<Change> {
         .into_iter()
         .chain(repinned)
         .collect()
+}
+
+/// Returns false only if the plan is known to forbid nothing that the policy `old` allows.
+pub(crate) fn may_restrict(
+    project: &Project,
+    subject: &Subject<'_>,
+    plan: &Plan,
+    old: &Bundle,
+) -> bool {
+    // The effect of rules is compared below.
+    let is_rule = |text: &str| text.get(2..).is_some_and(|it| it.starts_with("rule"));
+    let mut texts = plan.changes.iter().map(|it| it.text.as_str());
+    texts.any(|it| it.starts_with(['-', '~']) && !is_rule(it))
+        || plan
+            .bundle
+            .limits
+            .iter()
+            .any(|(name, it)| old.limits.get(name) != Some(it))
+        || (settings(old) != settings(&plan.bundle) && has_stricter_calls(project, subject, old))
 }
 
 pub(crate) fn all(

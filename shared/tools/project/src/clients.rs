@@ -21,7 +21,7 @@ use contracts::ids::SkillKey;
 use desktop::{
     clients::Client,
     configuration::{Configuration, Site, Unreadable},
-    launch::Launch,
+    launch::{Launch, passed_variables},
     project_home::ProjectHome,
     server::{Endpoint, Server},
 };
@@ -29,7 +29,7 @@ use desktop::{
 use self::conversion::Converter;
 pub use self::template::new_file;
 use crate::{
-    file::{CommandLine, Tool},
+    file::{CommandLine, Inherit, Tool},
     source::Source,
 };
 
@@ -228,6 +228,9 @@ impl<'a> Adoption<'a> {
                 let key = key.clone();
                 let is_missing = |it: &(PathBuf, String)| !root.join(&it.0).exists();
                 self.add_secrets(&key, candidate.secrets.into_iter().filter(is_missing));
+                if let Some(new) = self.tools.get_mut(&key) {
+                    new.inherit.extend(inheritance(server));
+                }
                 return Ok(key);
             }
         }
@@ -259,8 +262,25 @@ impl<'a> Adoption<'a> {
         }
         self.add_secrets(&key, candidate.secrets);
         self.notes.insert(key.clone(), candidate.notes);
-        self.tools.insert(key.clone(), candidate.tool);
+        let tool = Tool {
+            inherit: inheritance(server),
+            ..candidate.tool
+        };
+        self.tools.insert(key.clone(), tool);
         Ok(key)
+    }
+}
+
+/// Returns what the client gives this server.
+pub fn inheritance(server: &Server) -> Inherit {
+    if server.client.passes_environment() || server.url().is_some() {
+        return Inherit::All(true);
+    }
+    let names = passed_variables(server);
+    if names.is_empty() {
+        Inherit::default()
+    } else {
+        Inherit::Only(names)
     }
 }
 
@@ -340,11 +360,10 @@ fn problem_of_redirected(server: &Server, existing: &Tools, root: &Path) -> Opti
         return missing_project(&endpoint, root).map(Outcome::Moved);
     }
     let key = endpoint.skill?;
-    if !existing.contains_key(&key) {
+    let Some(tool) = existing.get(&key) else {
         return Some(Outcome::Dangling(key));
-    }
-    server
-        .sets_environment()
+    };
+    (server.sets_environment() && tool.inherit != Inherit::All(true))
         .then_some(Outcome::IgnoredVariables)
 }
 

@@ -281,6 +281,7 @@ impl Export {
                 tool: &tool,
                 root,
                 pinned: None,
+                values: crate::variables::Values::Process,
             };
             self.lock.tools.insert(key.clone(), entry.to_pinned(found));
         }

@@ -1,6 +1,9 @@
 //! The format of the project file. Its JSON Schema is generated from these types.
 
-use std::{collections::BTreeMap, path::PathBuf};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    path::PathBuf,
+};
 
 use bridge::file::{Auth, Personal, Sessions, SignIn, Tls};
 pub use contracts::rule::{Budget, Rule, Text};
@@ -85,6 +88,9 @@ pub struct Tool {
     /// A file with further variables, one `NAME=value` per line. They replace those of `env`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub env_file: Option<String>,
+    /// Gives an MCP server the variables and roots of the local client that calls it. A list limits the variables.
+    #[serde(skip_serializing_if = "Inherit::is_off")]
+    pub inherit: Inherit,
     /// The address of an MCP server or, with `openapi`, of the API.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub url: Option<String>,
@@ -251,4 +257,40 @@ pub struct Example {
     pub channel: Option<ChannelName>,
     #[schemars(required)]
     pub expect: Option<contracts::rule::Decision>,
+}
+
+/// `true`, or the names of the variables to inherit.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(untagged)]
+pub enum Inherit {
+    All(bool),
+    Only(BTreeSet<String>),
+}
+
+impl Default for Inherit {
+    fn default() -> Self {
+        Self::All(false)
+    }
+}
+
+impl Inherit {
+    pub const fn is_off(&self) -> bool {
+        matches!(self, Self::All(false))
+    }
+
+    pub fn includes(&self, variable: &str) -> bool {
+        match self {
+            Self::All(is_on) => *is_on,
+            Self::Only(names) => names.contains(variable),
+        }
+    }
+
+    /// Adds what another client of the same server gives it.
+    pub fn extend(&mut self, other: Self) {
+        match (&mut *self, other) {
+            (Self::Only(own), Self::Only(names)) => own.extend(names),
+            (Self::All(true), _) | (_, Self::All(false)) => {}
+            (Self::All(false) | Self::Only(_), other) => *self = other,
+        }
+    }
 }

@@ -8,6 +8,7 @@ use std::{
 use anyhow::Context as _;
 use client::failure::Failure;
 use contracts::{bundle::Bundle, canonical::Digest, ids::SkillKey};
+use desktop::{directories::Directories, project_home::links};
 use serde::{Deserialize, Serialize};
 
 use crate::{
@@ -16,7 +17,8 @@ use crate::{
     lock::Lock,
     record::Record,
     source::{Problem, Source},
-    tools::{Entry, discovery},
+    tools::{Entry, discovery, inheritance::Withheld},
+    variables::Values,
 };
 
 #[derive(Debug, Clone)]
@@ -52,6 +54,10 @@ impl Project {
         let directory = path.with_file_name(".");
         let root = directory.canonicalize();
         let root = root.with_context(|| format!("cannot resolve `{}`", directory.display()))?;
+        // The project's secrets are behind one of them.
+        if let Some(home) = std::env::home_dir() {
+            links::restore(&root, &Directories::from_environment(&home));
+        }
         let cedar = file
             .cedar
             .as_ref()
@@ -127,6 +133,7 @@ impl Project {
             tool,
             root: &self.root,
             pinned: self.lock.tools.get(name),
+            values: Values::Process,
         })
     }
 
@@ -159,7 +166,7 @@ impl Project {
         let Some(entry) = self.entries().find(|it| it.name == name) else {
             return Ok(Vec::new());
         };
-        let found = discovery::discover(entry, is_signed_in).await;
+        let found = discovery::discover(entry, is_signed_in, &Withheld::of(&self.file)).await;
         let (pinned, notes) = found.map_err(|problem| self.source.failure(&[problem]))?;
         self.lock.tools.insert(name.clone(), pinned);
         Ok(notes)

@@ -1,6 +1,11 @@
 //! The lock file, which pins what each server offered when it was reviewed. It contains no secret and no local path.
 
-use std::{collections::BTreeMap, fs, io::ErrorKind, path::Path};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fs,
+    io::ErrorKind,
+    path::Path,
+};
 
 use anyhow::Context as _;
 use bridge::file::{HttpAction, McpAction};
@@ -30,6 +35,9 @@ pub struct Pinned {
     /// Whether the server required a sign-in.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub signs_in: bool,
+    /// What a server with `inherit` calls itself. See [`desktop::server::announced_name`].
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub announced_name: Option<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub description: Option<String>,
     pub actions: BTreeMap<ActionName, ActionDefinition>,
@@ -85,4 +93,49 @@ fn format_value(value: &Value, depth: usize) -> String {
         }
         Some(_) | None => contracts::canonical::decimal::untag(&value.to_string()).into_owned(),
     }
+}
+
+impl Pinned {
+    /// Describes how a server's tools differ from an earlier list, with the old and the new value of each changed field.
+    pub fn differences(&self, earlier: &Self) -> Vec<String> {
+        let mut lines = Vec::new();
+        for (name, action) in &self.actions {
+            let Some(before) = earlier.actions.get(name) else {
+                lines.push(format!("+ {name}"));
+                continue;
+            };
+            let [old, new] = [before, action].map(|it| leaves(&json!(it), ""));
+            if old != new {
+                lines.push(format!("~ {name}"));
+            }
+            for field in old.keys().chain(new.keys()).collect::<BTreeSet<_>>() {
+                if old.get(field) != new.get(field) {
+                    lines.extend(old.get(field).map(|it| format!("    - {field}: {it}")));
+                    lines.extend(new.get(field).map(|it| format!("    + {field}: {it}")));
+                }
+            }
+        }
+        let removed = earlier
+            .actions
+            .keys()
+            .filter(|it| !self.actions.contains_key(*it));
+        lines.extend(removed.map(|it| format!("- {it}")));
+        if self.description != earlier.description {
+            lines.push("~ the server's instructions".to_owned());
+            lines.extend(earlier.description.iter().map(|it| format!("    - {it:?}")));
+            lines.extend(self.description.iter().map(|it| format!("    + {it:?}")));
+        }
+        lines
+    }
+}
+
+/// Returns the values in nested objects, as JSON, by their dotted paths.
+fn leaves(value: &Value, path: &str) -> BTreeMap<String, String> {
+    let Some(fields) = value.as_object().filter(|it| !it.is_empty()) else {
+        return [(path.trim_start_matches('.').to_owned(), value.to_string())].into();
+    };
+    let inner = fields
+        .iter()
+        .flat_map(|(name, it)| leaves(it, &format!("{path}.{name}")));
+    inner.collect()
 }

@@ -47,6 +47,8 @@ pub struct Plan {
     /// What happens to the calls of each tool.
     pub rows: Vec<Row>,
     pub changes: Vec<Change>,
+    /// Whether it may forbid something that is possible now. Known only under `up`.
+    pub may_restrict: bool,
     pub warnings: Vec<String>,
     /// The earlier rules that a stricter edit leaves without effect. They are among the warnings.
     pub ineffective: Vec<Problem>,
@@ -121,6 +123,7 @@ impl Plan {
             ineffective: Vec::new(),
             names_any_server: compiled.names_any_server,
             changes: Vec::new(),
+            may_restrict: true,
             bundle: bundle.clone(),
             tools,
             people: people.clone(),
@@ -129,6 +132,9 @@ impl Plan {
             earlier,
         };
         plan.changes = changes::all(project, &subject, &plan, workspace);
+        if workspace.location == Location::Local && workspace.bundle.project.is_some() {
+            plan.may_restrict = changes::may_restrict(project, &subject, &plan, &workspace.bundle);
+        }
         let mut ineffective = report.ineffective;
         ineffective.extend(compiled.ineffective.clone());
         plan.with_ineffective(project, ineffective)

@@ -4,6 +4,7 @@
 //! * `command`: the process of an MCP server, and the directories that it uses
 //! * [`discovery`]: lists a server's actions
 //! * `env_file`: reads the variables in `envFile`
+//! * [`inheritance`]: what a server gets from the client that calls it
 //! * `overrides`: applies the file's corrections to an action
 //! * [`review`]: targets, assumptions and suspicious descriptions
 //! * [`skills`]: the manifests and the bridge file of pinned actions
@@ -12,13 +13,14 @@ mod accounts;
 mod command;
 pub mod discovery;
 mod env_file;
+pub mod inheritance;
 mod overrides;
 pub mod review;
 pub mod skills;
 
 use std::{collections::BTreeMap, fs, path::Path};
 
-use bridge::file::{McpClient, McpServer, Remote, Setting};
+use bridge::file::{McpClient, McpServer, Remote, Route, Setting};
 use contracts::{canonical::Digest, facts::facts_digest, ids::SkillKey, pointer};
 
 pub use self::command::{is_filesystem_server, join_words};
@@ -26,7 +28,7 @@ use crate::{
     file::{Origin, Text, Tool},
     lock::Pinned,
     source::Problem,
-    variables,
+    variables::{self, Scope, Values},
 };
 
 /// The file that describes a function project.
@@ -41,9 +43,17 @@ pub struct Entry<'a> {
     pub tool: &'a Tool,
     pub root: &'a Path,
     pub pinned: Option<&'a Pinned>,
+    pub(crate) values: Values<'a>,
 }
 
 impl Entry<'_> {
+    const fn scope(&self) -> Scope<'_> {
+        Scope {
+            root: self.root,
+            values: self.values,
+        }
+    }
+
     /// Reports a problem with a field, or with the whole entry if `field` is empty.
     pub fn problem(&self, field: &str, message: impl std::fmt::Display) -> Problem {
         let at = pointer::join("/tools", self.name.as_str());
@@ -93,6 +103,7 @@ impl Entry<'_> {
             ("auth", tool.auth.is_some() && !is_remote),
             ("signIn", tool.sign_in.is_some() && !is_remote),
             ("personal", !(tool.personal.is_off() || is_remote || is_mcp)),
+            ("inherit", !tool.inherit.is_off() && !is_mcp),
             ("sessions", tool.sessions.is_some() && !is_mcp),
             ("sessionsMax", tool.sessions_max.is_some() && !is_mcp),
             ("stateless", tool.stateless && !is_mcp),
@@ -133,6 +144,7 @@ impl Entry<'_> {
             return Err(self.problem("openapi", download_advice(url, self.name)));
         }
         self.validate_accounts()?;
+        self.validate_inheritance()?;
         self.words().map(drop)
     }
 
@@ -259,7 +271,7 @@ impl Entry<'_> {
         values: &BTreeMap<String, Text>,
     ) -> Result<BTreeMap<String, Setting>, Problem> {
         let setting = |(name, value): (&String, &Text)| {
-            let setting = variables::setting(name, &value.to_string(), self.root);
+            let setting = variables::setting(name, &value.to_string(), self.scope());
             let setting =
                 setting.map_err(|error| self.problem(&pointer::join(field, name), error))?;
             Ok((name.clone(), setting))
@@ -272,7 +284,7 @@ impl Entry<'_> {
             .tool
             .url
             .as_ref()
-            .map(|it| variables::expand(it, self.root));
+            .map(|it| variables::expand(it, self.scope()));
         url.transpose().map_err(|error| self.problem("url", error))
     }
 
@@ -296,12 +308,18 @@ impl Entry<'_> {
             stored_credential: None,
             personal: tool.personal.clone(),
             tls: tool.tls.clone(),
-            private: tool.private || is_private,
+            // A client reaches any address that its configuration names.
+            private: tool.private || is_private || !tool.inherit.is_off(),
             embedded_secrets: tool
                 .url
                 .iter()
-                .flat_map(|it| variables::embedded_secrets(it, self.root))
+                .flat_map(|it| variables::embedded_secrets(it, self.scope()))
                 .collect(),
+            roots: Vec::new(),
+            route: Route {
+                follows_redirects: tool.openapi.is_none(),
+                ..Route::default()
+            },
         };
         if self.signs_in(&remote) {
             remote.stored_credential = Some(self.name.to_string());

@@ -1,6 +1,9 @@
 //! References in strings: `${NAME}`, `${NAME:-default}` and `${file:PATH}`.
 
-use std::path::Path;
+use std::{
+    collections::BTreeMap,
+    path::{Path, PathBuf},
+};
 
 use bridge::file::{HeldSecret, SecretFile, SecretVariable, Setting};
 use serde_json::Value;
@@ -9,6 +12,9 @@ use url::Url;
 use crate::clients::secrets;
 
 const HIDDEN: &str = "[secret]";
+
+/// It is also a valid address, so that a whole `url` can be a variable.
+const PLACEHOLDER: &str = "https://unset.invalid";
 const TOKEN_BYTES_MIN: usize = 20;
 
 /// The last words in the name of a variable or header that mark its value as a password, or as another secret.
@@ -42,6 +48,38 @@ pub fn is_secret(name: &str, value: &str) -> bool {
         || masking::is_credential(name, value)
 }
 
+/// What references are resolved against.
+#[derive(Debug, Clone, Copy)]
+pub struct Scope<'a> {
+    pub root: &'a Path,
+    pub values: Values<'a>,
+}
+
+/// Where the values of variables come from.
+#[derive(Clone, Copy)]
+pub enum Values<'a> {
+    Process,
+    /// A client's environment. This process supplies a variable that it lacks, unless the reference has a default.
+    Client(&'a BTreeMap<String, String>),
+    /// Like `Process`, but a missing variable gets a placeholder, because a client may supply it later.
+    Deferred,
+}
+
+impl std::fmt::Debug for Values<'_> {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Values").finish_non_exhaustive()
+    }
+}
+
+impl<'a> From<&'a Path> for Scope<'a> {
+    fn from(root: &'a Path) -> Self {
+        Self {
+            root,
+            values: Values::Process,
+        }
+    }
+}
+
 /// A string up to the end of its first reference.
 pub(crate) struct Reference<'a> {
     pub prefix: &'a str,
@@ -57,15 +95,29 @@ impl<'a> Reference<'a> {
     }
 
     /// Returns the prefix and the reference as one setting, after checking that it can be read.
-    fn setting(&self, root: &Path) -> Result<Setting, String> {
+    fn setting(&self, scope: Scope<'_>) -> Result<Setting, String> {
         let prefix = self.prefix.to_owned();
-        let (name, default) = match self.name.split_once(":-") {
+        let (name, mut default) = match self.name.split_once(":-") {
             Some((name, default)) => (name, Some(default)),
             None => (self.name, None),
         };
-        let setting = match name.strip_prefix("file:") {
+        let with_prefix = |text: &str| Setting::Text(format!("{}{text}", self.prefix));
+        let file = name.strip_prefix("file:");
+        match scope.values {
+            Values::Client(values) if file.is_none() => {
+                if let Some(value) = values.get(name).filter(|it| !it.is_empty()).cloned() {
+                    return Ok(Setting::Held(HeldSecret { value, prefix }));
+                }
+                if let Some(default) = default {
+                    return Ok(with_prefix(default));
+                }
+            }
+            Values::Deferred if file.is_none() => default = default.or(Some(PLACEHOLDER)),
+            Values::Process | Values::Client(_) | Values::Deferred => {}
+        }
+        let setting = match file {
             Some(file) => Setting::File(SecretFile {
-                file: root.join(file).components().collect(),
+                file: secret_path(scope.root, file),
                 prefix,
             }),
             None => Setting::Variable(SecretVariable {
@@ -75,10 +127,36 @@ impl<'a> Reference<'a> {
         };
         match (setting.read_value(), default) {
             (Ok(_), _) => Ok(setting),
-            (Err(_), Some(default)) => Ok(Setting::Text(format!("{}{default}", self.prefix))),
+            (Err(_), Some(default)) => Ok(with_prefix(default)),
             (Err(error), None) => Err(error.to_string()),
         }
     }
+}
+
+/// Follows the link to the project's secrets, which `git clean` can delete while a server is running.
+fn secret_path(root: &Path, file: &str) -> PathBuf {
+    let inner = Path::new(file).strip_prefix(crate::PRIVATE_DIRECTORY).ok();
+    let directory = root.join(crate::PRIVATE_DIRECTORY).read_link().ok();
+    match directory.zip(inner) {
+        Some((directory, inner)) => root.join(directory).join(inner),
+        None => root.join(file).components().collect(),
+    }
+}
+
+/// Returns the name of each variable that a text refers to.
+pub(crate) fn names(mut text: &str) -> Vec<&str> {
+    let mut names = Vec::new();
+    while let Some(reference) = Reference::find(text) {
+        names.extend(
+            reference
+                .name
+                .split(":-")
+                .next()
+                .filter(|it| !it.starts_with("file:")),
+        );
+        text = reference.rest;
+    }
+    names
 }
 
 pub fn has_reference(text: &str) -> bool {
@@ -101,14 +179,15 @@ pub fn reference(text: &str, root: &Path) -> Result<Setting, String> {
     let reference = Reference::find(text).filter(|it| it.rest.is_empty());
     reference
         .ok_or("write one `${NAME}` or `${file:PATH}`")?
-        .setting(root)
+        .setting(root.into())
 }
 
 /// Replaces every reference with its current value.
-pub fn expand(mut text: &str, root: &Path) -> Result<String, String> {
+pub fn expand<'a>(mut text: &str, scope: impl Into<Scope<'a>>) -> Result<String, String> {
+    let scope = scope.into();
     let mut expanded = String::new();
     while let Some(reference) = Reference::find(text) {
-        let value = reference.setting(root)?.read_value();
+        let value = reference.setting(scope)?.read_value();
         expanded.push_str(&value.map_err(|error| error.to_string())?);
         text = reference.rest;
     }
@@ -117,25 +196,25 @@ pub fn expand(mut text: &str, root: &Path) -> Result<String, String> {
 
 /// Converts the value of the variable or header `name`. A secret stays a reference, so that the bridge reads it on each
 /// use and masks it in results. Masking any other value would corrupt results.
-pub fn setting(name: &str, text: &str, root: &Path) -> Result<Setting, String> {
-    let value = expand(text, root)?;
+pub fn setting(name: &str, text: &str, scope: Scope<'_>) -> Result<Setting, String> {
+    let value = expand(text, scope)?;
     if let Some(reference) = Reference::find(text)
         && reference.rest.is_empty()
         && (reference.name.starts_with("file:")
             || is_secret(name, &value)
             || is_secret(reference.name, &value))
     {
-        return reference.setting(root);
+        return reference.setting(scope);
     }
     Ok(Setting::Text(value))
 }
 
 /// Returns the secrets that the references in an argument or an address expand to. A server may echo only a part of one,
 /// such as the password in a connection string.
-pub fn embedded_secrets(mut text: &str, root: &Path) -> Vec<HeldSecret> {
+pub fn embedded_secrets(mut text: &str, scope: Scope<'_>) -> Vec<HeldSecret> {
     let mut found = Vec::new();
     while let Some(reference) = Reference::find(text) {
-        if let Ok(Ok((_, value))) = reference.setting(root).as_ref().map(Setting::parts) {
+        if let Ok(Ok((_, value))) = reference.setting(scope).as_ref().map(Setting::parts) {
             let is_file = reference.name.starts_with("file:");
             // A file can also contain a setting, such as an address, which masking would corrupt.
             let name = reference.name.rsplit(['/', '.']).next().unwrap_or_default();

@@ -6,8 +6,7 @@ use contracts::{canonical::Digest, ids::ActionName};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::HeldSecret;
-use super::{Personal, Remote, Setting, is_false};
+use super::{HeldSecret, Personal, Remote, Setting, is_false};
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
@@ -122,6 +121,27 @@ pub struct Process {
     #[serde(skip)]
     #[schemars(skip)]
     pub embedded_secrets: Vec<HeldSecret>,
+    /// No file can specify them.
+    #[serde(skip)]
+    #[schemars(skip)]
+    pub roots: Vec<Root>,
+}
+
+/// A folder that a client tells its server to work in.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Root {
+    pub uri: String,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub name: Option<String>,
+}
+
+impl McpServer {
+    pub fn roots(&self) -> &[Root] {
+        match self {
+            Self::Http(remote) => &remote.roots,
+            Self::Process(process) => &process.roots,
+        }
+    }
 }
 
 /// The request that an action sends.

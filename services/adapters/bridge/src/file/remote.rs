@@ -1,14 +1,16 @@
 //! Server addresses and credentials in a bridge file.
 
-use std::{collections::BTreeMap, path::Path};
+use std::{
+    collections::BTreeMap,
+    path::{Path, PathBuf},
+};
 
-use outbound::{Tls, secret::Setting};
+use outbound::{Tls, proxy::Proxies, secret::Setting};
 use outbound_auth::oauth::OAuth;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::HeldSecret;
-use super::{Personal, SignIn, is_false};
+use super::{HeldSecret, Personal, Root, SignIn, is_false};
 
 /// An HTTP server and the credentials for it.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
@@ -40,6 +42,22 @@ pub struct Remote {
     #[serde(skip)]
     #[schemars(skip)]
     pub embedded_secrets: Vec<HeldSecret>,
+    /// No file can specify these two.
+    #[serde(skip)]
+    #[schemars(skip)]
+    pub roots: Vec<Root>,
+    #[serde(skip)]
+    #[schemars(skip)]
+    pub route: Route,
+}
+
+/// How an MCP client would reach a server.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Route {
+    pub follows_redirects: bool,
+    /// These replace this process's proxies.
+    pub proxies: Option<Proxies>,
+    pub extra_ca_file: Option<PathBuf>,
 }
 
 /// The source of the `Authorization` header.

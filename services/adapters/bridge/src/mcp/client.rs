@@ -15,6 +15,7 @@ use serde_json::{Map, Value, json};
 use tokio::sync::oneshot;
 
 use super::{
+    roots::Roots,
     routing::{CallMessage, Listener, question_kind},
     subscribers::Subscriptions,
 };
@@ -22,6 +23,7 @@ use crate::file::McpClient;
 
 pub struct Client {
     pub settings: McpClient,
+    pub roots: Roots,
     /// Set when the server announces a new tool list.
     pub has_changed: AtomicBool,
     pub subscriptions: Subscriptions,
@@ -31,7 +33,7 @@ impl Service<RoleClient> for Client {
     fn get_info(&self) -> ClientConfig {
         let name = Implementation::new("control-plane-bridge", env!("CARGO_PKG_VERSION"));
         let Ok(capabilities) =
-            serde_json::from_value(capabilities(self.settings, Map::new()).into())
+            serde_json::from_value(capabilities(self.settings, &self.roots, Map::new()).into())
         else {
             unreachable!("the capabilities are those of the specification");
         };
@@ -48,7 +50,7 @@ impl Service<RoleClient> for Client {
     ) -> Result<ClientResult, ErrorData> {
         let result = match (request.method(), question_kind(request.method())) {
             ("ping", _) => json!({}),
-            ("roots/list", _) => json!({ "roots": [] }),
+            ("roots/list", _) => self.roots.list(),
             (_, Some(kind)) if allows(self.settings, kind) => {
                 let params = json!(request).get("params").cloned().unwrap_or_default();
                 relay(kind, params, &context).await?
@@ -85,8 +87,15 @@ impl Service<RoleClient> for Client {
 }
 
 /// Returns the client's capabilities, including the given extensions.
-pub fn capabilities(settings: McpClient, mut extensions: Map<String, Value>) -> Map<String, Value> {
+pub fn capabilities(
+    settings: McpClient,
+    roots: &Roots,
+    mut extensions: Map<String, Value>,
+) -> Map<String, Value> {
     let mut capabilities = Map::new();
+    if roots.are_offered() {
+        capabilities.insert("roots".to_owned(), json!({ "listChanged": true }));
+    }
     if settings.elicitation {
         capabilities.insert("elicitation".to_owned(), json!({ "form": {}, "url": {} }));
     }

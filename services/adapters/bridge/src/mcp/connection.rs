@@ -128,6 +128,13 @@ impl McpConnection {
         }
     }
 
+    /// A later protocol has no such notification, because a server asks for the roots in each call.
+    pub(super) async fn announce_roots(&self) {
+        if self.has_handshake() {
+            let _ = timeout(OPTIONAL_TIMEOUT, self.peer().notify_roots_list_changed()).await;
+        }
+    }
+
     /// Returns whether the server uses a protocol before 2026-07-28.
     pub fn has_handshake(&self) -> bool {
         self.peer()
@@ -310,6 +317,7 @@ impl Handshake<'_> {
     ) -> Result<Service, OpenError> {
         let client = Client {
             settings: self.endpoint.client,
+            roots: self.endpoint.roots.clone(),
             has_changed: AtomicBool::new(false),
             subscriptions: Subscriptions::default(),
         };

@@ -15,7 +15,7 @@ use tokio::{
     task::JoinHandle,
 };
 
-use super::size::MESSAGE_BYTES_MAX;
+use super::{roots::Roots, size::MESSAGE_BYTES_MAX};
 use crate::{
     accounts::Account,
     file::{BridgeFileError, McpClient, McpServer, Process},
@@ -52,9 +52,11 @@ pub struct Endpoint {
     pub client: McpClient,
     /// The timeout for connecting and listing the tools.
     pub start_timeout: Duration,
+    pub roots: Roots,
 }
 
 #[derive(Clone)]
+#[expect(clippy::large_enum_variant, reason = "a session has one value")]
 pub enum Kind {
     Http(Connection),
     Process(Process, Secrets),
@@ -77,6 +79,7 @@ impl Endpoint {
             kind,
             client,
             start_timeout: start_timeout_ms.map_or(START_TIMEOUT_DEFAULT, Duration::from_millis),
+            roots: Roots::new(server.roots()),
         };
         // Resolve the environment now, so that a missing secret is reported when the bridge starts.
         endpoint.environment()?;
@@ -90,7 +93,19 @@ impl Endpoint {
             Account::Remote(connection) => Kind::Http(connection),
             Account::Process(process, secrets) => Kind::Process(process, secrets),
         };
-        Self { kind, ..*self }
+        Self {
+            kind,
+            ..self.clone()
+        }
+    }
+
+    /// Returns an endpoint with the same settings for another form of its server.
+    pub fn with_server(&self, server: &McpServer) -> Result<Self, BridgeFileError> {
+        Self::new(
+            server,
+            Some(crate::milliseconds(self.start_timeout)),
+            self.client,
+        )
     }
 
     /// Returns the current values of the variables that the bridge file sets for a child process.

@@ -184,7 +184,7 @@ impl Exchange<'_> {
         let question = json!(question);
         let method = question.get("method")?.as_str()?;
         if method == "roots/list" {
-            return Some(json!({ "roots": [] }));
+            return Some(self.endpoint.roots.list());
         }
         let kind = question_kind(method).filter(|it| client::allows(self.endpoint.client, *it))?;
         let asking = self.ask(kind, question.get("params")?.clone());
@@ -325,7 +325,7 @@ impl Exchange<'_> {
         }
         if !self.connection.has_handshake() {
             let tasks = Map::from_iter([(TASKS_EXTENSION_ID.to_owned(), json!({}))]);
-            let capabilities = client::capabilities(settings, tasks);
+            let capabilities = client::capabilities(settings, &self.endpoint.roots, tasks);
             set(
                 "io.modelcontextprotocol/clientCapabilities",
                 capabilities.into(),

@@ -55,6 +55,7 @@ pub struct Timeouts {
 #[derive(Debug)]
 pub struct ImportedServer {
     pub name: String,
+    pub title: Option<String>,
     pub version: String,
     pub discovered: DiscoveredActions,
 }
@@ -118,6 +119,7 @@ pub async fn discover_as(
     let about = info.as_ref().and_then(|info| info.server_info.as_ref());
     Ok(ImportedServer {
         name: about.map(|it| it.name.clone()).unwrap_or_default(),
+        title: about.and_then(|it| it.title.clone()),
         version: about.map(|it| it.version.clone()).unwrap_or_default(),
         discovered: DiscoveredActions {
             description: info.as_ref().and_then(|info| info.instructions.clone()),

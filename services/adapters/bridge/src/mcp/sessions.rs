@@ -10,7 +10,8 @@ use std::{
 
 use contracts::{
     canonical::Digest,
-    ids::{ConnectionId, ExecutionId},
+    facts::facts_digest,
+    ids::{ConnectionId, ExecutionId, Fingerprint},
     requester::{Requester, SessionRequest},
     step_error::StepError,
 };
@@ -24,11 +25,16 @@ use worker::Failure;
 use super::{
     connection::McpConnection,
     endpoint::{Endpoint, Kind},
+    health::Health,
+    local_clients::LocalClients,
     open_error::OpenError,
     selection::{Loss, Markers},
     session_state::SessionState,
 };
-use crate::{accounts::Account, file::Sessions};
+use crate::{
+    accounts::Account,
+    file::{McpServer, Sessions},
+};
 
 /// A typical server process uses 50 to 100 MB, and a remote session one or two sockets.
 const PROCESSES_MAX_DEFAULT: usize = 64;
@@ -44,6 +50,9 @@ const REPLACEABLE_AFTER: Duration = Duration::from_mins(1);
 /// The shortest interval at which idle sessions are closed.
 const EVICTION_INTERVAL_MIN: Duration = Duration::from_secs(1);
 
+/// How often sessions are checked for a client that has exited, which another process can only be polled for.
+const EXIT_CHECK_INTERVAL: Duration = Duration::from_secs(5);
+
 /// Limits how many processes start at once. Otherwise, those of many new requesters compete for the CPU until all of
 /// them time out, and again on each retry.
 static PROCESS_STARTS: LazyLock<Semaphore> =
@@ -52,6 +61,10 @@ static PROCESS_STARTS: LazyLock<Semaphore> =
 pub struct SessionPool {
     pub endpoint: Endpoint,
     pub is_separate: bool,
+    pub health: Health,
+    /// Present if the server inherits from the client that calls it.
+    pub clients: Option<Arc<dyn LocalClients>>,
+    is_personal: bool,
     sessions: Mutex<BTreeMap<Owner, Entry>>,
 }
 
@@ -66,6 +79,8 @@ enum Owner {
 
 struct Entry {
     session: Arc<Session>,
+    /// The client whose exit ends the session.
+    client: Option<Fingerprint>,
     calls: usize,
     last_used: Instant,
     /// The executions that wait for approval in this session, and until when they can.
@@ -74,6 +89,7 @@ struct Entry {
 
 pub struct Session {
     pub endpoint: Endpoint,
+    pub health: Health,
     connection: tokio::sync::Mutex<Option<McpConnection>>,
     state: Mutex<SessionState>,
 }
@@ -86,19 +102,71 @@ pub struct Lease<'a> {
 }
 
 impl SessionPool {
-    pub fn new(endpoint: Endpoint, is_personal: bool) -> Self {
-        let mut sessions = BTreeMap::new();
-        if !is_personal {
-            sessions.insert(Owner::Nobody, Entry::new(endpoint.clone()));
-        }
-        Self {
-            is_separate: is_personal || endpoint.client.sessions == Sessions::Separate,
+    pub fn new(
+        endpoint: Endpoint,
+        is_personal: bool,
+        clients: Option<Arc<dyn LocalClients>>,
+    ) -> Self {
+        let is_separate = is_personal || endpoint.client.sessions == Sessions::Separate;
+        assert!(
+            clients.is_none() || (is_separate && !is_personal),
+            "a client's environment belongs to one session, which has no other account"
+        );
+        let pool = Self {
+            is_separate,
             endpoint,
-            sessions: Mutex::new(sessions),
+            health: Health::default(),
+            clients,
+            is_personal,
+            sessions: Mutex::default(),
+        };
+        if !is_personal && pool.clients.is_none() {
+            pool.lock()
+                .insert(Owner::Nobody, pool.entry(pool.endpoint.clone(), None));
+        }
+        pool
+    }
+
+    /// Identifies the calls that may share a session.
+    pub fn key(&self, session: Digest, client: Option<&Fingerprint>) -> Digest {
+        match (&self.clients, client) {
+            (Some(_), Some(client)) => facts_digest(&(session, client)),
+            (None, _) | (_, None) => session,
         }
     }
 
-    /// Returns the session to open at startup, if no call has taken it. A personal tool has none.
+    pub fn key_of(&self, requester: &Requester) -> Digest {
+        self.key(requester.session, requester.local_client.as_ref())
+    }
+
+    /// Returns a session that no call uses, and that its caller must close.
+    pub fn probe(&self, endpoint: Endpoint) -> Arc<Session> {
+        self.entry(endpoint, None).session
+    }
+
+    fn entry(&self, endpoint: Endpoint, client: Option<Fingerprint>) -> Entry {
+        // One user's account says nothing about the server.
+        let health = if self.is_personal {
+            Health::default()
+        } else {
+            self.health.clone()
+        };
+        let session = Session {
+            endpoint,
+            health,
+            connection: tokio::sync::Mutex::default(),
+            state: Mutex::default(),
+        };
+        Entry {
+            session: Arc::new(session),
+            client,
+            calls: 0,
+            last_used: Instant::now(),
+            kept: BTreeMap::new(),
+        }
+    }
+
+    /// Returns the session to open at startup, if no call has taken it. A tool that is personal or inherits has none.
     pub fn initial(&self) -> Option<Arc<Session>> {
         self.lock()
             .get(&Owner::Nobody)
@@ -112,19 +180,48 @@ impl SessionPool {
         account: &Account,
     ) -> Result<Lease<'_>, Failure> {
         let owner = self.owner(requester);
+        let Some(clients) = &self.clients else {
+            return self
+                .lease_entry(owner, || {
+                    Ok(self.entry(self.endpoint.with_account(account), None))
+                })
+                .await;
+        };
+        let client = requester.and_then(|it| it.local_client.as_ref());
+        let server = clients.server(client).map_err(not_startable)?;
+        if !self.lock().contains_key(&owner) {
+            // The server of a client that has restarted may still hold a port or a lock.
+            self.close_abandoned().await;
+        }
+        let create = || {
+            let endpoint = self.endpoint.with_server(&server).map_err(not_startable)?;
+            Ok(self.entry(endpoint, client.cloned()))
+        };
+        let lease = self.lease_entry(owner, create).await?;
+        lease.session.update_roots(&server).await;
+        Ok(lease)
+    }
+
+    async fn lease_entry(
+        &self,
+        owner: Owner,
+        create: impl FnOnce() -> Result<Entry, Failure>,
+    ) -> Result<Lease<'_>, Failure> {
         let mut replaced = None;
         let lease = {
             let mut sessions = self.lock();
             if let Some(initial) = sessions.remove(&Owner::Nobody) {
                 sessions.insert(owner, initial);
             }
-            if !sessions.contains_key(&owner) && sessions.len() >= self.limit() {
-                let idlest = self.replaceable(&sessions)?;
-                replaced = sessions.remove(&idlest);
+            if !sessions.contains_key(&owner) {
+                let is_full = sessions.len() >= self.limit();
+                let idlest = is_full.then(|| self.replaceable(&sessions)).transpose()?;
+                sessions.insert(owner, create()?);
+                replaced = idlest.and_then(|it| sessions.remove(&it));
             }
-            let entry = sessions
-                .entry(owner)
-                .or_insert_with(|| Entry::new(self.endpoint.with_account(account)));
+            let Some(entry) = sessions.get_mut(&owner) else {
+                unreachable!("it has just been added");
+            };
             entry.calls += 1;
             Lease {
                 session: Arc::clone(&entry.session),
@@ -154,7 +251,7 @@ impl SessionPool {
         entry.kept.retain(|_, until| now < *until);
     }
 
-    /// Returns the session with this [`Requester::session`].
+    /// Returns the session with this [`Self::key`].
     pub fn session_of(&self, requester: Digest) -> Option<Arc<Session>> {
         let is_own = |owner: &Owner| match owner {
             Owner::Requester(it, _) => *it == requester,
@@ -168,13 +265,37 @@ impl SessionPool {
 
     fn owner(&self, requester: Option<&Requester>) -> Owner {
         match requester {
-            Some(it) if self.is_separate => Owner::Requester(it.session, it.connection_id),
+            Some(it) if self.is_separate => Owner::Requester(self.key_of(it), it.connection_id),
             Some(_) | None => Owner::Everyone,
         }
     }
 
-    /// Closes separate sessions when they have been idle for too long. Never returns.
-    pub async fn evict_idle(&self) {
+    /// Closes the sessions that are no longer needed. Never returns.
+    pub async fn evict(&self) {
+        let abandoned = async {
+            while self.clients.is_some() {
+                sleep(EXIT_CHECK_INTERVAL).await;
+                self.close_abandoned().await;
+            }
+        };
+        tokio::join!(self.evict_idle(), abandoned);
+    }
+
+    /// As without the control plane, a server ends with its client, unless one of its calls is still to run in it.
+    async fn close_abandoned(&self) {
+        let Some(clients) = &self.clients else { return };
+        let is_abandoned = |entry: &Entry| {
+            entry.idle_for().is_some()
+                && entry
+                    .client
+                    .as_ref()
+                    .is_some_and(|it| clients.has_exited(it))
+        };
+        self.close_where(|_, it| is_abandoned(it)).await;
+    }
+
+    /// Closes separate sessions when they have been idle for too long.
+    async fn evict_idle(&self) {
         let timeout = self.idle_timeout();
         let idle_for = |owner: &Owner, entry: &Entry| match owner {
             Owner::Requester(..) => entry.idle_for(),
@@ -259,21 +380,18 @@ impl SessionPool {
     }
 }
 
-impl Entry {
-    fn new(endpoint: Endpoint) -> Self {
-        let session = Session {
-            endpoint,
-            connection: tokio::sync::Mutex::default(),
-            state: Mutex::default(),
-        };
-        Self {
-            session: Arc::new(session),
-            calls: 0,
-            last_used: Instant::now(),
-            kept: BTreeMap::new(),
-        }
+/// Another attempt would have the same values.
+fn not_startable(cause: impl std::fmt::Display) -> Failure {
+    Failure {
+        retryable: false,
+        ..Failure::of(
+            StepError::CredentialsUnavailable,
+            format!("the call was not sent: {cause}"),
+        )
     }
+}
 
+impl Entry {
     fn idle_for(&self) -> Option<Duration> {
         let is_kept = self.kept.values().any(|until| Instant::now() < *until);
         (self.calls == 0 && !is_kept).then(|| self.last_used.elapsed())
@@ -309,12 +427,20 @@ impl Session {
             Kind::Process(..) => PROCESS_STARTS.acquire().await.ok(),
             Kind::Http(_) => None,
         };
-        let connection = McpConnection::open(&self.endpoint)
-            .await
-            .inspect_err(|error| {
-                tracing::warn!(server = %self.endpoint, %error, "cannot reach the MCP server");
-            })?;
+        let opened = McpConnection::open(&self.endpoint).await;
+        self.health.record(&self.endpoint, &opened);
+        let connection = opened.inspect_err(|error| {
+            tracing::warn!(server = %self.endpoint, %error, "cannot reach the MCP server");
+        })?;
         Ok(current.insert(connection).clone())
+    }
+
+    async fn update_roots(&self, server: &McpServer) {
+        if self.endpoint.roots.replace(server.roots())
+            && let Some(connection) = self.connection.lock().await.as_ref()
+        {
+            connection.announce_roots().await;
+        }
     }
 
     /// Before a call, learns what an earlier session had selected, and stores what this one is about to select.
@@ -363,7 +489,7 @@ impl Session {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    async fn close(&self) {
+    pub async fn close(&self) {
         if let Some(connection) = self.connection.lock().await.take() {
             connection.close().await;
         }

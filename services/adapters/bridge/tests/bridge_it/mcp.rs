@@ -37,6 +37,7 @@ impl Faulty {
             personal: bridge::file::Personal::default(),
             environment: std::collections::BTreeMap::new(),
             embedded_secrets: Vec::new(),
+            roots: Vec::new(),
         });
         let offered = import::discover(server, import::Timeouts::default())
             .await

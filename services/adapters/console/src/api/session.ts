@@ -2,6 +2,7 @@
 import { setQuery } from '../router';
 import { Store } from '../store';
 import { address, get, me, request } from './client';
+import { setVoterKey } from './voters';
 import { chooseWorkspace, forgetWorkspace } from './workspace';
 
 /** The workspaces that this browser is signed in to. */
@@ -27,6 +28,7 @@ export async function resumeSession() {
 /** Signs out of one workspace, or out of all. */
 export async function signOut(workspace?: string) {
   await request('DELETE', address('/session', { workspace }));
+  await setVoterKey(undefined);
   forgetWorkspace();
   location.assign(workspace ? '/' : '/sign-in');
 }

@@ -22,15 +22,25 @@ export function permissions({ approval, mayVote, actorId }: ApprovalSummary, vie
   if (!viewer) return { canApprove: false, canReject: false, isExcluded: false };
   const isApprover = viewer.grants.includes('execution.approve');
   const isExcluded = approval.excluded?.includes(viewer.id) ?? false;
-  // `mayVote` is false for an excluded principal, so their eligibility is derived from the rule.
-  const isEligible = [...approval.eligible, ...(approval.deputies ?? []).map(({ who }) => who)].some((one) =>
-    'principal' in one ? one.principal === viewer.id : viewer.grants.includes(one.grant),
-  );
   return {
     canApprove: isApprover && mayVote && !isExcluded,
-    canReject: isApprover && (mayVote || (isExcluded && isEligible && actorId !== viewer.id)),
+    // `mayVote` is false for an excluded principal, so their eligibility is derived from the rule.
+    canReject:
+      isApprover && (mayVote || (isExcluded && isEligible(approval, viewer) && actorId !== viewer.id)),
     isExcluded,
   };
+}
+
+const isEligible = (approval: ApprovalSummary['approval'], viewer: NonNullable<Viewer>) =>
+  [...approval.eligible, ...(approval.deputies ?? []).map(({ who }) => who)].some((one) =>
+    'principal' in one ? one.principal === viewer.id : viewer.grants.includes(one.grant),
+  );
+
+/** Whether another approver's vote would count. */
+export function couldApprove({ approval, actorId, actorVia }: ApprovalSummary, voter: NonNullable<Viewer>) {
+  const voted = approval.votes.flatMap(({ by, onBehalfOf }) => [by, onBehalfOf]);
+  const barred = [actorId, actorVia, ...voted, ...(approval.excluded ?? [])];
+  return isEligible(approval, voter) && !barred.includes(voter.id);
 }
 
 /** Explains why an approver who is not excluded has no vote on a call. */

@@ -15,6 +15,14 @@ export function checkedIn({ replicas = [], runners = [] }: Health): [string, str
   return [...hosts];
 }
 
+/** The states of a tool or a channel that need a person. */
+const PROBLEMS: Partial<Record<string, string>> = {
+  failed: 'is not running',
+  differs: 'is not running',
+  needs_sign_in: 'needs a sign-in',
+  changed: 'has changed',
+};
+
 export function reportedProblems({ replicas = [], runners = [] }: Health): string[] {
   const problems = new Set<string>();
   const parts = [
@@ -23,8 +31,8 @@ export function reportedProblems({ replicas = [], runners = [] }: Health): strin
   ];
   for (const { host, states } of parts) {
     for (const [name, { state, reason }] of Object.entries(states)) {
-      if (state === 'failed' || state === 'differs')
-        problems.add(`On ${host}, \`${name}\` is not running: ${reason}`);
+      const problem = PROBLEMS[state];
+      if (problem) problems.add(`On ${host}, \`${name}\` ${problem}: ${reason}`);
     }
   }
   for (const { host, backup } of replicas) {

@@ -2,6 +2,7 @@ import { useEffect, useState } from 'preact/hooks';
 import { ApiError, errorMessage, me, request } from '../api/client';
 import { loadSessions } from '../api/session';
 import type { SignInOptions } from '../api/types';
+import { setVoterKey } from '../api/voters';
 import { expectSignIn, inWorkspace, requestedWorkspace } from '../api/workspace';
 import { Logo } from '../parts/shell';
 import { useLocation } from '../router';
@@ -23,9 +24,16 @@ const SIGN_IN_ERRORS: Record<string, string> = {
     'Your identity was verified, but you do not have access to this control plane. Ask your administrator for access.',
 };
 
+interface Credential {
+  token: string;
+  voterKey?: string;
+}
+
 /** Exchanges the code of a sign-in link for its token. */
-const redeemLink = (link: { code: string }): Promise<object> =>
-  request('POST', '/sign-in-links/redeem', link);
+async function redeemLink(link: { code: string }) {
+  const redeemed: unknown = await request('POST', '/sign-in-links/redeem', link);
+  return redeemed as Credential;
+}
 
 export function SignIn() {
   const url = useLocation();
@@ -35,11 +43,13 @@ export function SignIn() {
   const [accepted, setAccepted] = useState<Awaited<ReturnType<typeof acceptInvitation>>>();
   const [options, setOptions] = useState<SignInOptions>();
 
-  const signIn = async (credential: { token: string } | { code: string }) => {
+  const signIn = async (credential: Credential | { code: string }) => {
     setBusy(true);
     setErrorText('');
     try {
-      await request('POST', '/session', 'code' in credential ? await redeemLink(credential) : credential);
+      const { token, voterKey } = 'code' in credential ? await redeemLink(credential) : credential;
+      await request('POST', '/session', { token });
+      await setVoterKey(voterKey);
       expectSignIn();
       location.replace(nextPage(url));
     } catch (error) {

@@ -15,6 +15,7 @@ import { Discussion, Notices, RequestContext } from './approval-details';
 import { Consequences } from './approval-impact';
 import { CallResult, useCall } from './approval-outcome';
 import { Headline, Warnings } from './approval-summary';
+import { ChooseVoter } from './choose-voter';
 import { Dialog } from './dialog';
 import { LoadInputs } from './inputs';
 import { ItemTable } from './item-table';
@@ -171,6 +172,7 @@ export function ListCard({
           {pending[0] && <p class="quiet">{noVoteReason(pending[0], me.value)}</p>}
           {pending.length === 0 && <ListResult item={items[0]} />}
         </div>
+        {pending[0] && <ChooseVoter item={pending[0]} />}
         {next}
       </>
     );

@@ -2,6 +2,7 @@ import { me } from '../api/client';
 import type { ApprovalSummary } from '../api/types';
 import { listedChanges, noVoteReason, permissions } from '../model/approval';
 import type { Outcome } from '../model/votes';
+import { ChooseVoter } from './choose-voter';
 import { Correct } from './correct';
 import { VoteForm } from './vote-form';
 
@@ -25,6 +26,7 @@ export function Decision({ item, onOutcome, refresh }: Props) {
         </p>
       )}
       {!canReject && !isExcluded && <p class="quiet">{noVoteReason(item, me.value)}</p>}
+      {!canApprove && <ChooseVoter item={item} />}
       {canReject && (
         <VoteForm {...{ item, canApprove, onOutcome, refresh }}>
           {canCorrect && <Correct item={item} refresh={refresh} />}

@@ -17,7 +17,7 @@ use super::{
     credential::{Credential, Enrollment},
     formats::{self, Invocation},
     locations::{Environment, Locations},
-    settings_file::{self, Edit},
+    settings_file::Edit,
     switches,
     verify::{own_principal, verify},
 };
@@ -292,7 +292,7 @@ fn report_obstacles(changes: &[Change], screen: Screen) -> Result<(), Failure> {
 /// Returns the first of the files that runs the hook before a tool call, and its settings.
 fn find_hook(program: Program, files: Vec<PathBuf>) -> Option<(PathBuf, Value)> {
     files.into_iter().find_map(|file| {
-        let settings = settings_file::read(&file)?;
+        let settings = desktop::configuration::read_settings(&file)?;
         formats::find_command(&settings, formats::events(program).before_tool)?;
         Some((file, settings))
     })

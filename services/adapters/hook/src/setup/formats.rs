@@ -172,7 +172,7 @@ fn block(program: Program, invocation: &Invocation) -> String {
     };
     if program == Program::Copilot {
         // Older versions run the tool after any exit code.
-        let denial = json!({ "permissionDecision": "deny", "permissionDecisionReason": message });
+        let denial = crate::answer::decision(program, "deny", &message);
         return format!("echo {}", shell_quote(&denial.to_string()));
     }
     format!("{{ echo {} >&2; exit {BLOCK}; }}", shell_quote(&message))

@@ -6,7 +6,7 @@ use std::{
 };
 
 use anyhow::Context as _;
-use client::{failure::Failure, input::read_normalized};
+use client::failure::Failure;
 use contracts::canonical::parsing::text::decode_text;
 use desktop::files::write_atomically;
 use jsonc_parser::{
@@ -93,17 +93,6 @@ impl Edit {
         })();
         saved.with_context(|| format!("cannot write `{}`", self.path.display()))
     }
-}
-
-/// Returns the settings in a JSON or TOML file, or `None` if it is missing or invalid.
-pub fn read(path: &Path) -> Option<Value> {
-    let text = read_normalized(path).ok()?;
-    if path.extension().is_some_and(|it| it == "toml") {
-        return toml::from_str(&text).ok();
-    }
-    CstRootNode::parse(&text, &ParseOptions::default())
-        .ok()?
-        .to_serde_value()
 }
 
 /// An agent ignores a file in any other syntax, and with it the hook.

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use serde_json::Value;
 
-use super::{formats::GEMINI_NAME, locations::Locations, settings_file};
+use super::{formats::GEMINI_NAME, locations::Locations};
 use crate::Program;
 
 /// A setting, as a dotted path, and the value with which it turns the hook off.
@@ -87,7 +87,7 @@ fn other_files(locations: &Locations) -> Vec<PathBuf> {
 fn find_in(files: Vec<PathBuf>, switches: &[Switch]) -> Vec<String> {
     let mut found = Vec::new();
     for file in files {
-        let settings = settings_file::read(&file).unwrap_or_default();
+        let settings = desktop::configuration::read_settings(&file).unwrap_or_default();
         for (name, off) in switches {
             let value = name.split('.').try_fold(&settings, |it, key| it.get(key));
             let is_off = match off {

@@ -67,6 +67,9 @@ payload! {
         /// The caller's own ID for the request.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         request_id: Option<crate::ids::Fingerprint>,
+        /// Identifies the local MCP client that made the call. It is a digest, so that a reader cannot act as that client.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        local_client: Option<crate::ids::Fingerprint>,
         /// The event that the intent was published as.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         #[schemars(extend("x-pii" = true))]

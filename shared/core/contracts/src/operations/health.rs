@@ -133,8 +133,22 @@ pub enum ToolState {
     Differs,
     /// The tool cannot start. The runner keeps trying.
     Failed,
+    /// The server's sign-in is missing or has expired.
+    NeedsSignIn,
+    /// The server is running, but some of its tools differ from the reviewed ones, and are not called.
+    Changed,
     /// The tool is disabled, or `apply` has not installed it yet.
     NotInstalled,
+}
+
+impl ToolState {
+    /// Returns whether calls fail or wait until a person acts.
+    pub const fn needs_attention(self) -> bool {
+        matches!(
+            self,
+            Self::Differs | Self::Failed | Self::NeedsSignIn | Self::Changed
+        )
+    }
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -185,13 +199,17 @@ impl ToolStatus {
     /// Returns `None` if there is nothing to explain.
     pub fn describe(&self, name: &impl std::fmt::Display) -> Option<String> {
         let reason = self.reason.as_ref()?;
-        Some(
-            if matches!(self.state, ToolState::Running | ToolState::Standby) {
-                format!("`{name}` is running, but {reason}")
-            } else {
+        Some(match self.state {
+            ToolState::Running | ToolState::Standby => format!("`{name}` is running, but {reason}"),
+            ToolState::NeedsSignIn => format!("`{name}` needs a sign-in: {reason}"),
+            ToolState::Changed => format!("`{name}` has changed: {reason}"),
+            ToolState::Starting
+            | ToolState::Differs
+            | ToolState::Failed
+            | ToolState::NotInstalled => {
                 format!("`{name}` is not running: {reason}")
-            },
-        )
+            }
+        })
     }
 }
 

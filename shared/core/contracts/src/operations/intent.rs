@@ -76,6 +76,9 @@ message! {
         /// The caller's own ID for this request, by which `execution.list` finds a new execution. It is not compared with
         /// that of an identical request.
         request_id: crate::ids::Fingerprint,
+        /// The secret of a local MCP client, whose environment and roots apply to tools with `inherit`. Only `controlplane
+        /// mcp` has one. It is not compared with that of an identical request.
+        local_client_key: crate::ids::Fingerprint,
         /// How long to wait for the execution to finish, so that the response contains its `result`. The wait ends
         /// early if the execution needs an approver, a worker or other outside input. The server does not wait if
         /// it is busy, or if the caller cannot read the execution.

@@ -135,6 +135,7 @@ impl ExecutionState {
             user: user.filter(|it| connection_id.is_some() || self.hosts(it).next().is_none()),
             connection_id,
             session,
+            local_client: self.intent.local_client.clone(),
             approved_session: None,
             age_ms: None,
             is_after_restore: false,

@@ -202,6 +202,7 @@ pub fn submission(
         repeats: None,
         epoch: None,
         request_id: None,
+        local_client: None,
         cloud_event: None,
         confirmation: None,
         schedule: Some(Occurrence {

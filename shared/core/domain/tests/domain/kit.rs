@@ -105,6 +105,7 @@ pub fn submission(draft: Option<Value>) -> Submission {
         repeats: None,
         epoch: None,
         request_id: None,
+        local_client: None,
         cloud_event: None,
         confirmation: None,
         schedule: None,

@@ -147,6 +147,7 @@ pub fn intent(text: &str) -> IntentReceived {
         repeats: None,
         epoch: None,
         request_id: None,
+        local_client: None,
         cloud_event: None,
         confirmation: None,
         schedule: None,

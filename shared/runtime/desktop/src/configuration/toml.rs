@@ -62,9 +62,10 @@ fn entry<'a>(document: &'a mut DocumentMut, server: &Server) -> anyhow::Result<&
 
 fn table_to_json(table: &dyn TableLike) -> Value {
     let field = |(name, item): (&str, &Item)| {
-        let value = match item.as_table_like() {
-            Some(table) => table_to_json(table),
-            None => to_json(item.as_value()?),
+        let value = match (item.as_table_like(), item.as_array_of_tables()) {
+            (Some(table), _) => table_to_json(table),
+            (_, Some(tables)) => tables.iter().map(|it| table_to_json(it)).collect(),
+            (None, None) => to_json(item.as_value()?),
         };
         Some((name.to_owned(), value))
     };

@@ -15,6 +15,8 @@ fn options(proxy: &str, private: bool) -> Options {
             http: Some(proxy.to_owned()),
             no_proxy: None,
         },
+        extra_ca_file: None,
+        follows_redirects: false,
     }
 }
 

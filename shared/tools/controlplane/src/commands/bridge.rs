@@ -106,6 +106,7 @@ async fn serve_project(
         file: project.source.path.clone(),
         login: connection.login(global)?,
         state: None,
+        data: None,
         scope: Scope::Bridges,
         withholds_aws: false,
     };

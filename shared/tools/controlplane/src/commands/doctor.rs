@@ -75,7 +75,10 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<ExitCode, Failure> {
             Group::new("agents", ops::doctor::agents::check(&setup).await),
             Group::new("publishers", publishers::check(&setup).await),
             Group::new("policy", ops::doctor::trial::check(&setup).await),
-            Group::new("workers", workers::check(&setup).await),
+            Group::new(
+                "workers",
+                [workers::check(&setup).await, unavailable_tools(global)].concat(),
+            ),
             Group::new("drafts", ops::doctor::planners::check(&setup).await),
             Group::new("channels", ops::doctor::channels::check(&setup).await),
             Group::new("notices", notices::check(&setup).await),
@@ -90,6 +93,19 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<ExitCode, Failure> {
         ]);
     }
     Ok(print_report(global.screen(), groups, is_reached))
+}
+
+/// Reports the tools that `up` runs without, because they have never started.
+fn unavailable_tools(global: &GlobalArgs) -> Vec<Finding> {
+    let problems = local::up::project::unavailable::saved_problems(&global.context_sibling(""));
+    let finding = |text: String| Finding {
+        state: State::Wrong,
+        text: terminal::screen::sanitize_text(
+            &text.split_whitespace().collect::<Vec<_>>().join(" "),
+        ),
+        advice: None,
+    };
+    problems.into_values().map(finding).collect()
 }
 
 fn print_report(screen: Screen, mut groups: Vec<Group>, is_reached: bool) -> ExitCode {

@@ -160,12 +160,11 @@ async fn fetch_calls(api: &Api, id: ExecutionId) -> Result<Vec<Call>, Failure> {
 impl Call {
     fn render(&self, screen: Screen, chars_max: usize) -> String {
         let summary = &self.summary;
-        let time = self.shown_at.to_string();
-        let time = time.split('.').next().unwrap_or_default().replace('T', " ");
+        let time = crate::local_time::format(self.shown_at);
         let caller = self.caller.as_ref().map(|it| format!("  {it}"));
         let via = self.via.as_ref().map(|it| format!(" via {it}"));
         let prefix = screen.faint(&format!(
-            "{time} UTC  {}{}{}",
+            "{time}  {}{}{}",
             self.execution_id.short(),
             caller.unwrap_or_default(),
             via.unwrap_or_default()

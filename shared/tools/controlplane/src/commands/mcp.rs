@@ -1,4 +1,8 @@
 //! `mcp`: serves installed actions to agents over the Model Context Protocol.
+//!
+//! * `own_plane`: the control plane on this machine
+
+mod own_plane;
 
 use std::{
     net::SocketAddr,
@@ -18,7 +22,7 @@ use edge::{config::names, http::mcp::address::Address};
 use gateway::oauth::consent;
 use local::{
     listener::{TlsArgs, parse_listen_address},
-    up::{background::START_TIMEOUT, identities::MCP_CLIENT},
+    up::identities::MCP_CLIENT,
 };
 use mcp::{
     authorization::Authorization,
@@ -28,6 +32,8 @@ use mcp::{
     view::View,
 };
 use terminal::{session::GlobalArgs, stop::Stop};
+
+use self::own_plane::OwnPlane;
 
 #[derive(Debug, clap::Args)]
 pub struct Args {
@@ -134,9 +140,7 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
         }
         return mcp::stdio::serve(Connection::new(move || Ok(api.clone())), wait, view).await;
     }
-    let owned = global.clone();
-    let connection = Connection::new(current_api(global.clone()))
-        .with_starter(move || start_project(owned.clone()));
+    let connection = Connection::new(current_api(global.clone())).with_local(OwnPlane::new(global));
     connection.start().await;
     match connection.api() {
         Ok(_) => mcp::stdio::serve(connection, wait, view).await,
@@ -150,13 +154,6 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
                 .map_err(|_| failure)
         }
         Err(failure) => Err(failure),
-    }
-}
-
-/// The server keeps running after a failure, because its client would not start it again.
-async fn start_project(global: GlobalArgs) {
-    if let Err(failure) = crate::on_demand::start(&global, START_TIMEOUT).await {
-        global.screen().failure(&failure);
     }
 }
 

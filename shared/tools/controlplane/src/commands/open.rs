@@ -2,7 +2,12 @@
 
 use std::io::{self, IsTerminal as _};
 
-use client::{api::Api, failure::Failure};
+use client::{
+    api::Api,
+    context::{Context, Identity},
+    failure::Failure,
+};
+use contracts::registry::Role;
 use serde_json::json;
 use terminal::{browser, session::GlobalArgs};
 
@@ -10,21 +15,14 @@ pub async fn run(global: &GlobalArgs) -> Result<(), Failure> {
     let screen = global.screen();
     let context = global.context()?;
     let identity = global.identity(&context, "approver")?;
-    let (link, note) = match Api::token_client(&context, &identity.token)?
-        .sign_in_link()
-        .await
-    {
-        Ok(path) => (
-            format!("{}{path}", context.url),
-            format!(
-                "signs you in as `{}`, once; `--as` selects someone else",
-                identity.id
-            ),
-        ),
-        Err(failure) if failure.lacks_gateway() => {
-            (context.url.clone(), "sign in there".to_owned())
-        }
-        Err(failure) => return Err(failure),
+    let is_owner = !global.has_explicit_identity() && !global.is_logged_in();
+    let (link, note) = if is_owner && let Some(link) = owner_link(&context).await {
+        (
+            link,
+            "signs you in, once; you can then vote as any of the project's approvers".to_owned(),
+        )
+    } else {
+        own_link(&context, identity).await?
     };
     screen.print_result(&json!({ "url": link }), || {
         format!("{link}\n{}", screen.faint(&note))
@@ -33,4 +31,35 @@ pub async fn run(global: &GlobalArgs) -> Result<(), Failure> {
         browser::open(&link);
     }
     Ok(())
+}
+
+/// Returns `None` unless this is the context of `up`.
+pub(super) async fn owner_link(context: &Context) -> Option<String> {
+    let admin = context.identities.get(Role::Admin.as_str())?;
+    let path = Api::token_client(context, &admin.token)
+        .ok()?
+        .owner_link()
+        .await
+        .ok()?;
+    Some(format!("{}{path}", context.url))
+}
+
+/// Returns the link and its explanation.
+async fn own_link(context: &Context, identity: &Identity) -> Result<(String, String), Failure> {
+    match Api::token_client(context, &identity.token)?
+        .sign_in_link()
+        .await
+    {
+        Ok(path) => Ok((
+            format!("{}{path}", context.url),
+            format!(
+                "signs you in as `{}`, once; `--as` selects someone else",
+                identity.id
+            ),
+        )),
+        Err(failure) if failure.lacks_gateway() => {
+            Ok((context.url.clone(), "sign in there".to_owned()))
+        }
+        Err(failure) => Err(failure),
+    }
 }

@@ -136,6 +136,11 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
             "`erase` did not write this backup: omit `--after-erase`".to_owned(),
         ));
     }
+    if let Some(project) = up::background::LocalProject::with_data(&args.data, global)
+        .filter(|_project| only_broker.is_none())
+    {
+        project.claim()?.prepare_data()?;
+    }
     let mut run = Run {
         args,
         screen,

@@ -348,18 +348,21 @@ impl Report {
                 .filter_map(|it| it.tools.get(name))
                 .any(|it| it.reason.is_some())
         };
-        let is_starting = |name| {
-            let mut reported = all.iter().filter_map(|it| it.tools.get(name));
-            reported.any(|it| it.state == ToolState::Starting)
+        let has_state = |name, state| {
+            let mut reported = all.iter().filter_map(|it| it.tools.get(name)).peekable();
+            reported.peek().is_some() && reported.all(|it| it.state == state)
         };
         let mut lines = Vec::new();
         for (name, tools) in &self.tools {
             let state = match (tools.is_unserved, tools.has_changed) {
+                _ if has_state(name, ToolState::Failed) => ", not running",
+                _ if has_state(name, ToolState::NeedsSignIn) => ", needs a sign-in",
+                _ if has_state(name, ToolState::Changed) => ", some changed by the server",
                 (true, _) if is_explained(name) => ", not running",
                 (true, _) if tools.is_in_project && self.project.is_some() => {
                     ", still starting; if this lasts, see `.control-plane/logs`"
                 }
-                (true, _) if is_starting(name) => ", still starting",
+                (true, _) if has_state(name, ToolState::Starting) => ", still starting",
                 (true, _) if tools.is_in_project && all.is_empty() => {
                     ", but nothing serves them: run `controlplane service runner` in a copy of the project"
                 }
@@ -367,6 +370,7 @@ impl Report {
                 (false, true) => {
                     ", some changed by the server: review them with `controlplane check --update`"
                 }
+                (false, false) if has_state(name, ToolState::Running) => ", ready",
                 (false, false) => "",
             };
             let topic = if lines.is_empty() { "tools" } else { "" };

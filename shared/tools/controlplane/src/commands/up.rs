@@ -12,9 +12,10 @@ use std::{
 };
 
 use client::{
-    context::{AGENT_HOST, DEFAULT_FILE, DESKTOP_AGENT, HOOK_FILE, enclosing_project},
+    context::{AGENT_HOST, DATA_DIRECTORY, DESKTOP_AGENT, HOOK_FILE, enclosing_project},
     failure::Failure,
 };
+use desktop::project_home::{ProjectHome, links};
 use local::up::{
     LocalControlPlane,
     args::Args,
@@ -51,8 +52,14 @@ pub async fn run(mut args: Args, global: &GlobalArgs) -> Result<(), Failure> {
         screen.note("data", text);
         args.data = data;
     }
+    if let Some(root) = links::project_of(&args.data).filter(|_root| args.project.is_none()) {
+        screen.note("project", &root.display().to_string());
+        std::env::set_current_dir(root).map_err(anyhow::Error::new)?;
+        args.data = DATA_DIRECTORY.into();
+    }
     let stop = Stop::on_signals()?;
     let project = LocalProject::with_data(&args.data, global);
+    let home = project.as_ref().map(LocalProject::claim).transpose()?;
     if let Some(project) = &project
         && !args.background
         && Holder::of(project.data()).is_some_and(|it| it.is_in_background)
@@ -66,19 +73,23 @@ pub async fn run(mut args: Args, global: &GlobalArgs) -> Result<(), Failure> {
         );
         background::stop(project.data()).await?;
     }
-    Box::pin(serve(&args, project.as_ref(), &stop, global)).await
+    Box::pin(serve(&args, project.as_ref(), home.as_ref(), &stop, global)).await
 }
 
 async fn serve(
     args: &Args,
     project: Option<&LocalProject>,
+    home: Option<&ProjectHome>,
     stop: &Stop,
     global: &GlobalArgs,
 ) -> Result<(), Failure> {
-    let screen = global.screen();
+    let screen = global
+        .screen()
+        .briefly(args.project.is_some() || Path::new(project::FILE_NAME).exists());
     let startup = stop
         .run_until_stopped(Box::pin(Startup::check(args, screen)))
         .await?;
+    home.map_or(Ok(()), ProjectHome::prepare_data)?;
     let directory = Directory::open(&args.data)?;
     let set_ready = |is_ready| {
         let holder = Holder {
@@ -130,7 +141,7 @@ async fn serve(
         };
         let result = tokio::select! {
             () = stop.wait() => Ok(()),
-            failure = background::until_abandoned(&directory), if args.background => Err(failure),
+            failure = background::until_abandoned(&directory, project), if args.background => Err(failure),
             never = Box::pin(serving) => match never {},
             failure = Box::pin(until_unusable(&directory, &reader, &children)) => Err(failure),
             never = Box::pin(connections::follow(&directory, &plane, &runner, screen)) => match never {},
@@ -210,14 +221,14 @@ fn project_summary(
 ) -> String {
     let mut parts = Vec::new();
     if let Some(plan) = plan {
-        parts.push(rules::render(screen, &plan.rows));
+        parts.push(rules::render_counts(screen, &plan.rows));
         let trial = contracts::wording::trial_warning(&plan.bundle.trial);
         parts.extend(trial.map(|it| screen.waiting(&format!("warning: {it}"))));
     }
     parts.push(format!(
-        "{up}\n  {link}  (opens the console, once)\n  {url}/mcp  (for MCP clients)\n\nIn another terminal:\n  \
-         {command_prefix} status     what is waiting\n  {command_prefix} approve    decide\n  \
-         {command_prefix} log        what was called\n\nEdits of the project file apply when you save it. Press Ctrl-C to stop.",
+        "{up} Press Ctrl-C to stop.\n  {link}  (opens the console, once)\n  \
+         {url}/mcp  (for MCP clients)\n  {command_prefix} status | approve | log  (what waits, decide it, what ran)\n  \
+         {command_prefix} check  (the rule for each tool; edits apply when you save them)",
         up = screen.success("The control plane is up."),
         link = plane.sign_in.as_ref().unwrap_or(&plane.context.url),
         url = plane.context.url,
@@ -227,7 +238,7 @@ fn project_summary(
 
 /// Returns the data directory that the user has enrolled with, if `up` would otherwise create an empty control plane.
 fn enrolled_directory(args: &Args, global: &GlobalArgs) -> Option<PathBuf> {
-    let is_unspecified = Path::new(DEFAULT_FILE).parent() == Some(&args.data)
+    let is_unspecified = args.data == Path::new(DATA_DIRECTORY)
         && !args.data.exists()
         && args.project.is_none()
         && args.nats_url.is_none()

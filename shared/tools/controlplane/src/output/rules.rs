@@ -57,6 +57,39 @@ pub fn render(screen: Screen, rows: &[Row]) -> String {
     lines.join("\n")
 }
 
+/// Counts the tools of each server by what happens to their calls.
+pub fn render_counts(screen: Screen, rows: &[Row]) -> String {
+    let kinds = [
+        (Some(Verdict::Autonomous), "automatic"),
+        (Some(Verdict::Assist), "with approval"),
+        (Some(Verdict::Blocked), "denied"),
+        (None, "depending on the call"),
+    ];
+    let verdict = |rows: &[Row]| {
+        let first = rows.first()?.verdict;
+        rows.iter().all(|it| it.verdict == first).then_some(first)
+    };
+    let mut lines = Vec::new();
+    for own in rows.chunk_by(|one, other| server(one) == server(other)) {
+        let verdicts: Vec<_> = own
+            .chunk_by(|one, other| one.tool == other.tool)
+            .map(verdict)
+            .collect();
+        let describe = |(kind, label): &(Option<Verdict>, &str)| {
+            let number = verdicts.iter().filter(|it| *it == kind).count();
+            (number > 0).then(|| format!("{number} {label}"))
+        };
+        let counts: Vec<_> = kinds.iter().filter_map(describe).collect();
+        let topic = if lines.is_empty() { "tools" } else { "" };
+        let name = own.first().map_or("", server);
+        lines.push(screen.labeled(topic, &format!("{name}: {}", counts.join(", "))));
+    }
+    if lines.is_empty() {
+        lines.push(screen.labeled("tools", "the file has no tools yet"));
+    }
+    lines.join("\n")
+}
+
 fn server(row: &Row) -> &str {
     row.tool.split('/').next().unwrap_or_default()
 }

@@ -21,7 +21,7 @@ use project::{
 use serde::{Deserialize, Serialize};
 use tokio::task::spawn_blocking;
 
-use super::{Scope, Settings};
+use super::{Scope, Settings, inheritance::Inheritance};
 use crate::{skill_project::process::entry_point, up::project::watch::Watch};
 
 const UPDATE: &str = "update this host's copy, or apply it";
@@ -35,6 +35,7 @@ pub(super) struct ProjectCopy {
     generation: u64,
     scope: Scope,
     state: Option<PathBuf>,
+    inheritance: Inheritance,
     /// The server of each tool when it last matched the applied version.
     remembered: BTreeMap<SkillKey, Remembered>,
 }
@@ -63,7 +64,7 @@ pub(super) struct Match {
 }
 
 impl ProjectCopy {
-    pub async fn open(settings: &Settings) -> Self {
+    pub async fn open(settings: &Settings, inheritance: Inheritance) -> Self {
         let remembered = settings.state.as_deref().and_then(|file| {
             read_json(file).unwrap_or_else(|error| {
                 tracing::warn!("{error:#}");
@@ -77,8 +78,14 @@ impl ProjectCopy {
             generation: 0,
             scope: settings.scope,
             state: settings.state.clone(),
+            inheritance,
             remembered: remembered.unwrap_or_default(),
         };
+        for remembered in copy.remembered.values() {
+            if let Remembered::Unresolved(entry) = remembered {
+                copy.inheritance.withheld().add(entry.tool());
+            }
+        }
         copy.load().await;
         copy
     }
@@ -110,6 +117,7 @@ impl ProjectCopy {
                 Ok(Err(error)) => return tracing::warn!("{error}"),
                 Err(error) => return tracing::warn!("{error}"),
             };
+        self.inheritance.withheld().add(&project.file);
         // Each file is watched before it is read, so that no edit is missed.
         let mut paths = project.referenced_paths();
         paths.extend(project.tool_secret_files());

@@ -5,7 +5,7 @@ use std::{path::Path, sync::Arc, time::Duration};
 use bridge::{file::BridgeFile, placement::Placement, serving::Bridge};
 use client::retry::Backoff;
 use contracts::{
-    ids::SkillVersion,
+    ids::{SkillKey, SkillVersion},
     operations::health::{ToolState, ToolStatus},
     runner::CHECK_IN_INTERVAL,
 };
@@ -19,7 +19,7 @@ use tokio::{
 use tokio_util::sync::{CancellationToken, DropGuard};
 use worker::{Access, Worker};
 
-use super::{Settings, copy::Match};
+use super::{Settings, copy::Match, inheritance::Inheritance};
 use crate::skill_project::{Project, process::WorkerProcess};
 
 /// A tool that has run for this long starts again without a delay from its earlier failures.
@@ -30,6 +30,7 @@ const CODE_DIFFERS: &str = "its code is not the applied one: update this host's 
 /// What all tools of a runner use.
 pub(super) struct Shared {
     pub settings: Settings,
+    pub inheritance: Inheritance,
     pub worker: Worker,
     pub placement: Placement,
     pub screen: Screen,
@@ -48,6 +49,7 @@ pub(super) struct Serving {
 
 struct Task {
     shared: Arc<Shared>,
+    name: SkillKey,
     version: SkillVersion,
     source: Match,
     status: watch::Sender<ToolStatus>,
@@ -66,6 +68,7 @@ impl Serving {
     /// `previous` is the end of the version that this one replaces.
     pub fn start(
         shared: &Arc<Shared>,
+        name: SkillKey,
         version: SkillVersion,
         source: Match,
         previous: Option<CancellationToken>,
@@ -73,6 +76,7 @@ impl Serving {
     ) -> Self {
         let task = Task {
             shared: Arc::clone(shared),
+            name,
             version: version.clone(),
             source: source.clone(),
             status: watch::Sender::new(ToolStatus::new(ToolState::Starting)),
@@ -142,7 +146,8 @@ impl Task {
     }
 
     async fn serve_bridge(&self, file: &BridgeFile) -> Result<(), ToolStatus> {
-        let bridge = Bridge::new([file.clone()]).map_err(failed)?;
+        let clients = self.shared.inheritance.of_tool(&self.name, &self.source);
+        let bridge = Bridge::with_clients([file.clone()], clients.as_ref()).map_err(failed)?;
         let workspace = self.shared.settings.login.workspace.as_str();
         let report = |status| self.report(status);
         let Shared {

@@ -134,7 +134,7 @@ impl Tools {
             source.filter(|it| serving.as_ref().is_none_or(|now| now.source != *it))
         {
             match self.check_permission(name, &source).await {
-                Ok(()) => serving = Some(self.start(version, source, end_of_previous)),
+                Ok(()) => serving = Some(self.start(name, version, source, end_of_previous)),
                 Err(status) => obstacle = Some(status),
             }
         }
@@ -165,11 +165,19 @@ impl Tools {
 
     fn start(
         &mut self,
+        name: &SkillKey,
         version: SkillVersion,
         source: Match,
         previous: Option<CancellationToken>,
     ) -> Serving {
-        Serving::start(&self.shared, version, source, previous, &mut self.tasks)
+        Serving::start(
+            &self.shared,
+            name.clone(),
+            version,
+            source,
+            previous,
+            &mut self.tasks,
+        )
     }
 
     pub fn statuses(&self) -> BTreeMap<SkillKey, ToolStatus> {

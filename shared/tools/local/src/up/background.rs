@@ -5,7 +5,8 @@
 
 use std::{
     fs::{self, File},
-    os::unix::fs::OpenOptionsExt as _,
+    io::ErrorKind,
+    os::unix::fs::{MetadataExt as _, OpenOptionsExt as _},
     path::{Path, PathBuf},
     process::Stdio,
     time::Duration,
@@ -13,12 +14,12 @@ use std::{
 
 use anyhow::Context as _;
 use client::{
-    context::{CREDENTIALS, DEFAULT_FILE},
+    context::{CREDENTIALS, DATA_DIRECTORY},
     failure::Failure,
 };
 use desktop::{
     directories::Directories,
-    project_home::{ProjectHome, Start},
+    project_home::{ProjectHome, Start, links},
 };
 use terminal::session::GlobalArgs;
 use tokio::{
@@ -60,15 +61,37 @@ impl LocalProject {
 
     pub fn with_data(data: &Path, global: &GlobalArgs) -> Option<Self> {
         let data = std::path::absolute(data).ok()?;
-        let root = data.parent()?.canonicalize().ok()?;
-        let is_default = Path::new(DEFAULT_FILE)
-            .parent()
-            .is_some_and(|it| data.ends_with(it));
-        (is_default && root.join(project::FILE_NAME).is_file()).then(|| Self {
-            data: root.join(DEFAULT_FILE).with_file_name(""),
+        let root = links::project_of(&data).or_else(|| data.parent()?.canonicalize().ok())?;
+        (data.ends_with(DATA_DIRECTORY) && root.join(project::FILE_NAME).is_file()).then(|| Self {
+            data: root.join(DATA_DIRECTORY),
             root,
             directories: global.home().map(Directories::from_environment),
         })
+    }
+
+    pub fn root(&self) -> &Path {
+        &self.root
+    }
+
+    /// Creates the links that `git clean` has deleted.
+    pub fn restore_links(&self) {
+        if let Some(directories) = &self.directories {
+            links::restore(&self.root, directories);
+        }
+    }
+
+    /// Makes sure that the links lead to this project's own files, and not to those of the project that it was copied from.
+    pub fn claim(&self) -> anyhow::Result<ProjectHome> {
+        ProjectHome::claim(&self.root, self.directories.as_ref())
+    }
+
+    /// Returns whether the project has been deleted or moved since this process was started in it.
+    fn is_gone(&self) -> bool {
+        match (self.root.metadata(), Path::new(".").metadata()) {
+            (Ok(found), Ok(own)) => (found.dev(), found.ino()) != (own.dev(), own.ino()),
+            (Err(error), _) => error.kind() == ErrorKind::NotFound,
+            (Ok(_), Err(_)) => false,
+        }
     }
 
     pub fn data(&self) -> &Path {
@@ -227,15 +250,12 @@ pub async fn stop(data: &Path) -> Result<bool, Failure> {
     Ok(true)
 }
 
-/// Waits until the data directory has been deleted or moved. No command could find its control plane to stop it.
-pub async fn until_abandoned(directory: &Directory) -> Failure {
-    while !directory.is_gone() {
+/// Waits until the project or its data directory has been deleted or moved. No command could find its control plane to stop it.
+pub async fn until_abandoned(directory: &Directory, project: Option<&LocalProject>) -> Failure {
+    while !directory.is_gone() && !project.is_some_and(LocalProject::is_gone) {
         sleep(ABANDONMENT_INTERVAL).await;
     }
-    Failure::Unsuccessful(format!(
-        "`{}` has been deleted or moved",
-        directory.root().display()
-    ))
+    Failure::Unsuccessful("the project or its data directory has been deleted or moved".to_owned())
 }
 
 fn open_private(path: &Path) -> anyhow::Result<File> {

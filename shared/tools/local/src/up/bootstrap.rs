@@ -73,12 +73,12 @@ async fn policy(
                 "accepting skills signed by `{publisher}` with {} (a development trust root)",
                 file.display()
             );
-            screen.note("trust", &text);
+            screen.detail("trust", &text);
         }
     }
     if active.as_ref() == Some(&bundle) {
         let hash = bundle.hash().map_err(anyhow::Error::new)?;
-        screen.note("policy", &format!("bundle {hash} is active"));
+        screen.detail("policy", &format!("bundle {hash} is active"));
         return Ok(());
     }
     let admin = Api::new(context, "admin", ApiTransport::Http)?;
@@ -98,7 +98,7 @@ async fn policy(
         }
         None => format!("no bundle was active; activated the default bundle {hash}"),
     };
-    screen.note("policy", &text);
+    screen.detail("policy", &text);
     Ok(())
 }
 

@@ -53,6 +53,9 @@ const VERSION_TIMEOUT: Duration = Duration::from_secs(10);
 /// directory.
 const DOWNLOAD_SCRIPT: &str = include_str!("../../../../../deploy/get-nats-server");
 
+/// A copy that was downloaded earlier is found in less time.
+const DOWNLOAD_NOTICE_AFTER: std::time::Duration = std::time::Duration::from_secs(2);
+
 /// The start of the configuration line that contains the storage limit.
 const STORE_LIMIT: &str = "  max_file_store: ";
 
@@ -77,11 +80,16 @@ pub async fn find(named: Option<&Path>, screen: Screen) -> Result<PathBuf, Failu
     if on_path.is_ok_and(|found| found >= VERSION_MIN) {
         return Ok("nats-server".into());
     }
-    screen.note(
+    screen.detail(
         "nats-server",
         "2.12 or newer not found on PATH: using the pinned version, downloading it if necessary",
     );
-    download().await
+    let mut downloading = std::pin::pin!(download());
+    if let Ok(found) = tokio::time::timeout(DOWNLOAD_NOTICE_AFTER, &mut downloading).await {
+        return found;
+    }
+    screen.note("download", "getting nats-server, which stores the log");
+    downloading.await
 }
 
 /// A running broker.
@@ -163,7 +171,7 @@ pub async fn start(setup: &LocalSetup<'_>, children: &mut Children) -> Result<Br
     let streams = settings.streams;
     let durability = settings.durability.as_str();
     let text = format!("{url}, streams {streams}, durability {durability}");
-    setup.screen.note("nats-server", &text);
+    setup.screen.detail("nats-server", &text);
     Ok(Broker {
         url: url.into(),
         passwords: Some(passwords),

@@ -85,7 +85,8 @@ impl Front {
                 allows_private: self.allows_private_tools,
             }),
         };
-        let replica = Box::pin(Replica::open(settings, children.screen())).await?;
+        let mut replica = Box::pin(Replica::open(settings, children.screen())).await?;
+        replica.links = replica.links.with_owner(directory.context());
         replica
             .oauth
             .import_sign_ins(&directory.client_sign_ins())

@@ -3,13 +3,15 @@
 //! * [`pinning`]: lists the tools of new servers; [`sign_in`]: signs in to those that require it
 //! * [`prepared`]: everything that an edit needs, checked before anything changes
 //! * `confirmation`: asks a person before an edit loosens anything; `answer`: reads their answer in the terminal
+//! * `branches`: the versions that were confirmed on other branches
 //! * [`host`]: the local key and tokens; `relocation`: a project after a restore
-//! * `unavailable`: the tools that failed at the first start
+//! * [`unavailable`]: the tools that failed at the first start
 //! * `schedules`: those edited while `up` was stopped
 //! * `watch`: detects edits; [`status`]: the outcome of the last one; `applied`: the last version that took effect
 
 mod answer;
 pub(super) mod applied;
+mod branches;
 mod confirmation;
 pub mod host;
 pub mod pinning;
@@ -18,7 +20,7 @@ pub(super) mod relocation;
 pub(super) mod schedules;
 pub mod sign_in;
 pub mod status;
-mod unavailable;
+pub mod unavailable;
 pub mod watch;
 
 use std::{
@@ -41,7 +43,7 @@ use desktop::{configuration::Site, directories::Directories};
 use project::{
     FILE_NAME,
     apply::Applier,
-    changes::{self, Change},
+    changes::{self, Change, stranded},
     loaded::Project,
     notifications,
     plan::Plan,
@@ -52,6 +54,7 @@ use terminal::{screen::Screen, session::GlobalArgs};
 
 use self::{
     applied::Applied,
+    branches::{Branches, Version},
     confirmation::{Confirmations, Decision},
     host::LocalHost,
     prepared::Prepared,
@@ -62,7 +65,7 @@ use super::{
     Args, LocalControlPlane, directory::Directory, identities, runner::LocalRunner,
     services::Notifier,
 };
-use crate::gateway_replica::Handle;
+use crate::{gateway_replica::Handle, local_clients::Clients};
 
 const TOPIC: &str = "project";
 
@@ -411,8 +414,17 @@ impl<'a> Reloader<'a> {
             workspace = self.refreshed(&workspace).await?;
         }
         let mut prepared = self.prepare(project, &workspace)?;
+        // A confirmation applies the edit's restrictions first, so the later plan no longer has them.
+        let version = Version::of(project, &prepared.plan);
         let undoes = is_outdated && !prepared.plan.changes.is_empty();
-        if (undoes || prepared.plan.needs_confirmation()) && consent != Consent::Given {
+        let data = self.directory.root();
+        let branches = Branches::read(data);
+        let is_known = !self.is_replaced
+            && stranded(project, &workspace).is_empty()
+            && branches.allows(&version);
+        if (undoes || (prepared.plan.needs_confirmation() && !is_known))
+            && consent != Consent::Given
+        {
             self.restrict(project).await;
             self.confirm(&prepared.plan.changes, consent).await?;
             is_listed = true;
@@ -426,12 +438,12 @@ impl<'a> Reloader<'a> {
         if !is_listed {
             self.list(&prepared.plan.changes);
         }
-        let data = self.directory.root();
         let planned = &prepared.plan.bundle;
         Applied::save(data, project, planned, Some(&workspace.bundle))?;
         unavailable::save(project, data)?;
         self.apply(project, &workspace, &prepared).await?;
         Applied::save(data, project, planned, None)?;
+        branches.save(version, data)?;
         relocation::finish(self.directory)?;
         // A lock file that another program has just replaced is not overwritten.
         if !self.watch.has_changed() && project.write_lock()? {
@@ -533,6 +545,11 @@ impl<'a> Reloader<'a> {
                 "notifications are sent only after a restart of `up`",
             );
         }
+        let clients = Clients::of(self.directory.root());
+        let inherits = project.entries().any(|it| !it.tool.inherit.is_off());
+        if inherits {
+            clients.enable()?;
+        }
         if !prepared.servers.is_empty() {
             // It starts while the tools are installed.
             self.runner.start()?;
@@ -552,6 +569,9 @@ impl<'a> Reloader<'a> {
         };
         applier.run().await?;
         self.run_applied().await;
+        if !inherits {
+            clients.disable();
+        }
         Ok(())
     }
 

@@ -80,6 +80,7 @@ impl<'a> LocalRunner<'a> {
         let program = current_executable()?;
         let file = self.file.clone();
         let state = self.directory.project_servers();
+        let data = self.directory.root().to_owned();
         let login = self.login.clone();
         let withholds_aws = self.withholds_aws;
         let mut spec = ChildSpec::new(
@@ -93,7 +94,9 @@ impl<'a> LocalRunner<'a> {
                     .arg("--project")
                     .arg(&file)
                     .arg("--state")
-                    .arg(&state);
+                    .arg(&state)
+                    .arg("--data")
+                    .arg(&data);
                 command.args(withholds_aws.then_some("--withhold-aws"));
                 login.pass_to(&mut command);
                 command
@@ -175,6 +178,8 @@ impl<'a> LocalRunner<'a> {
                 ToolState::Running
                 | ToolState::Standby
                 | ToolState::Failed
+                | ToolState::NeedsSignIn
+                | ToolState::Changed
                 | ToolState::NotInstalled => None,
             };
             if let Some(text) = text {
@@ -210,7 +215,8 @@ async fn receive(
             );
         }
         for (name, tool) in &report.status.tools {
-            if tool.state == ToolState::Failed
+            if tool.state.needs_attention()
+                && tool.state != ToolState::Differs
                 && shown.get(name) != Some(tool)
                 && let Some(text) = tool.describe(name)
             {

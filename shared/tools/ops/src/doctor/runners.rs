@@ -4,7 +4,7 @@ use std::fmt::Display;
 
 use client::api::Api;
 use contracts::{
-    operations::health::{GetOutput, RunnerStatus, ToolState, ToolStatus},
+    operations::health::{GetOutput, RunnerStatus, ToolStatus},
     registry::OperationName,
     wording::sanitize_text,
 };
@@ -34,11 +34,10 @@ pub fn evaluate(runners: &[RunnerStatus]) -> Vec<Finding> {
 pub(super) fn finding(host: &str, name: &impl Display, status: &ToolStatus) -> Option<Finding> {
     let text = format!("on {host}, {}", status.describe(name)?);
     let line = text.split_whitespace().collect::<Vec<_>>().join(" ");
-    let state = match status.state {
-        ToolState::Differs | ToolState::Failed => State::Wrong,
-        ToolState::Starting | ToolState::Running | ToolState::Standby | ToolState::NotInstalled => {
-            State::Warning
-        }
+    let state = if status.state.needs_attention() {
+        State::Wrong
+    } else {
+        State::Warning
     };
     Some(Finding {
         state,

@@ -49,10 +49,9 @@ async fn check_skills(setup: &Setup, runners: &[RunnerStatus]) -> Vec<Finding> {
         else {
             return Vec::new();
         };
-        let changed_here = page
-            .items
-            .iter()
-            .filter(|it| it.is_tool_changed == Some(true));
+        let changed_here = page.items.iter().filter(|it| {
+            it.is_tool_changed == Some(true) && !is_explained(it.skill_key.as_str(), runners)
+        });
         changed.extend(changed_here.map(|it| format!("`{}`", it.uses)));
         let actions = page
             .items
@@ -65,6 +64,7 @@ async fn check_skills(setup: &Setup, runners: &[RunnerStatus]) -> Vec<Finding> {
         }
     }
     let starting = take_starting(&mut skills, runners);
+    skills.retain(|name, _| !is_explained(name, runners));
     let mut findings = evaluate(&skills);
     findings.extend(starting);
     if !changed.is_empty() {
@@ -74,6 +74,14 @@ async fn check_skills(setup: &Setup, runners: &[RunnerStatus]) -> Vec<Finding> {
         ));
     }
     findings
+}
+
+/// Returns whether every runner of a skill reports what is wrong with it.
+fn is_explained(skill: &str, runners: &[RunnerStatus]) -> bool {
+    let tools = runners.iter().flat_map(|it| &it.tools);
+    let mut states = tools.filter(|it| it.0.as_str() == skill).peekable();
+    states.peek().is_some()
+        && states.all(|it| it.1.state.needs_attention() && it.1.state != ToolState::Differs)
 }
 
 /// Removes the skills that have no worker only because a runner is still starting them, and returns their findings.

@@ -7,7 +7,7 @@ use policy::{engine::Engine, survey::Survey};
 use rules::report::{Subject, is_protection};
 
 use super::Change;
-use crate::{loaded::Project, workspace::Workspace};
+use crate::{loaded::Project, record::Record, workspace::Workspace};
 
 /// Describes the limits and budgets that will not include the calls so far.
 pub(super) fn total_changes(
@@ -102,4 +102,20 @@ pub(super) fn looser_calls(
         }
     }
     lines
+}
+
+/// Returns whether going back to the policy `old` could make a call easier. Tools that it does not know are skipped.
+pub(super) fn has_stricter_calls(project: &Project, subject: &Subject<'_>, old: &Bundle) -> bool {
+    let known = Record::of(old).tools;
+    let Ok(old) = Engine::load(&crate::places::assumed(project, old)) else {
+        return true;
+    };
+    let old = Survey::new(&old, is_protection);
+    let new = Survey::new(subject.engine, is_protection);
+    let is_new = |name| project.file.tools.contains_key(name) && !known.contains_key(name);
+    let skills = subject.skills.iter().filter(|it| !is_new(&it.name));
+    skills.flat_map(|it| &it.actions).any(|action| {
+        let looser = old.looser_than(&new, &action.tool);
+        !looser.is_complete || !looser.all.is_empty()
+    })
 }

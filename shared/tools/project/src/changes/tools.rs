@@ -63,10 +63,7 @@ pub(super) fn tool_changes(
 }
 
 /// Returns the executions that wait for approval of a tool that is replaced or removed. They could never run.
-pub(crate) fn stranded(
-    project: &Project,
-    workspace: &Workspace,
-) -> BTreeMap<ExecutionId, SkillKey> {
+pub fn stranded(project: &Project, workspace: &Workspace) -> BTreeMap<ExecutionId, SkillKey> {
     let mut stranded = BTreeMap::new();
     let recorded = Record::of(&workspace.bundle).tools;
     // A new entry can replace a tool from the console, or from a bridge.

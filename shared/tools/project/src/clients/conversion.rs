@@ -7,7 +7,7 @@ use std::{
 };
 
 use contracts::ids::SkillKey;
-use desktop::launch::Launch;
+use desktop::launch::{Launch, input_variable};
 use url::Url;
 
 use super::secrets::contains_secret;
@@ -221,10 +221,8 @@ impl Converter<'_> {
                 ("userHome", _) => "${HOME}".to_owned(),
                 (_, Some(("env", variable))) => format!("${{{variable}}}"),
                 (_, Some(("input", id))) => {
-                    let variable = id
-                        .to_uppercase()
-                        .replace(|it: char| !it.is_ascii_alphanumeric(), "_");
-                    self.notes.push(format!("the client prompted for `{id}`: set the variable `{variable}` for `controlplane up`"));
+                    let variable = input_variable(id);
+                    self.notes.push(format!("the editor still prompts for `{id}`; to list the server's tools, also set the variable `{variable}` for the first `controlplane up`"));
                     format!("${{{variable}}}")
                 }
                 (_, Some(("file", path))) => format!("${{file:{}}}", self.relative(path)),

@@ -67,7 +67,7 @@ impl Entry<'_> {
         }
         if let Some(Setting::Text(text)) = &settings.client_secret {
             settings.client_secret =
-                Some(variables::setting("secret", text, self.root).map_err(problem)?);
+                Some(variables::setting("secret", text, self.root.into()).map_err(problem)?);
         }
         Ok(Some(settings))
     }

@@ -1,12 +1,17 @@
 //! The process of an MCP server, and the directories that it uses.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
-use bridge::file::{Process, Setting};
+use bridge::file::{Process, Root, Setting};
 use rules::paths::Paths;
+use url::Url;
 
 use super::Entry;
-use crate::{rules::paths::portable, source::Problem, variables};
+use crate::{
+    rules::paths::portable,
+    source::Problem,
+    variables::{self, Values},
+};
 
 /// Returns whether a word of a command names the reference filesystem server. All later words are its directories.
 pub fn is_filesystem_server(word: &str) -> bool {
@@ -27,6 +32,14 @@ pub fn join_words(words: &[String]) -> String {
     words.iter().map(quote).collect::<Vec<_>>().join(" ")
 }
 
+fn roots_of(directory: &Path) -> Vec<Root> {
+    let root = Url::from_file_path(directory).map(|it| Root {
+        uri: it.into(),
+        name: None,
+    });
+    root.into_iter().collect()
+}
+
 impl Entry<'_> {
     /// Returns the words of the command as they are written.
     pub(super) fn words(&self) -> Result<Vec<String>, Problem> {
@@ -44,7 +57,7 @@ impl Entry<'_> {
             Some(rest) if rest.is_empty() || rest.starts_with('/') => format!("${{HOME}}{rest}"),
             Some(_) | None => word.to_owned(),
         };
-        variables::expand(&word, self.root).map_err(|error| self.problem("command", error))
+        variables::expand(&word, self.scope()).map_err(|error| self.problem("command", error))
     }
 
     /// Resolves a path in the file. An existing one loses its symbolic links, as in the paths that servers report.
@@ -120,16 +133,33 @@ impl Entry<'_> {
         })
     }
 
+    pub(super) fn is_filesystem_server(&self) -> bool {
+        self.words()
+            .unwrap_or_default()
+            .iter()
+            .any(|it| is_filesystem_server(it))
+    }
+
     pub(super) fn process(&self) -> Result<Process, Problem> {
         let words = self.words()?;
+        // Rules resolve paths against the server's directories, so no client may change those.
+        let as_applied = Self {
+            values: Values::Process,
+            ..*self
+        };
+        let source = if self.is_filesystem_server() {
+            &as_applied
+        } else {
+            self
+        };
         let mut command: Vec<String> = words
             .iter()
-            .map(|it| self.expand_word(it))
+            .map(|it| source.expand_word(it))
             .collect::<Result<_, _>>()?;
         if let Some(directory) = &self.tool.directory {
-            self.expand_word(directory)?;
+            as_applied.expand_word(directory)?;
         }
-        let paths = self.paths();
+        let paths = as_applied.paths();
         if let Some(missing) = paths
             .directories
             .iter()
@@ -168,16 +198,25 @@ impl Entry<'_> {
             }
         }
         environment.extend(self.file_variables()?);
+        let directory = paths.base.unwrap_or_else(|| self.root.to_owned());
+        // Roots would replace the folders in its arguments.
+        let has_folders = self.is_filesystem_server() || !paths.directories.is_empty();
+        let roots = if has_folders {
+            Vec::new()
+        } else {
+            roots_of(&directory)
+        };
         Ok(Process {
             command,
-            directory: Some(paths.base.unwrap_or_else(|| self.root.to_owned())),
+            directory: Some(directory),
             project: Some(self.root.to_owned()),
             environment,
             personal: self.tool.personal.clone(),
             embedded_secrets: words
                 .iter()
-                .flat_map(|it| variables::embedded_secrets(it, self.root))
+                .flat_map(|it| variables::embedded_secrets(it, self.scope()))
                 .collect(),
+            roots,
         })
     }
 }

@@ -9,15 +9,20 @@ use bridge::{
 };
 use contracts::canonical::Digest;
 
-use super::{Entry, START_TIMEOUT_MS};
+use super::{
+    Entry, START_TIMEOUT_MS,
+    inheritance::{LocalClient, Withheld},
+};
 use crate::{lock::Pinned, source::Problem};
 
 /// Returns the entry's actions, and notes for the reviewer.
 pub(crate) async fn discover(
     entry: Entry<'_>,
     is_signed_in: bool,
+    withheld: &Withheld,
 ) -> Result<(Pinned, Vec<String>), Problem> {
     let mut notes = Vec::new();
+    let mut announced_name = None;
     let mut found = if let Some(document) = &entry.tool.openapi {
         // The importer omits the parameters that a credential supplies. It needs only their names.
         let names = |it: &BTreeMap<String, _>| {
@@ -48,14 +53,19 @@ pub(crate) async fn discover(
             start_ms: Some(START_TIMEOUT_MS),
             call_ms: None,
         };
-        let mut server = entry.mcp_server()?;
+        let mut server = entry.server_for(&LocalClient::of_process(), withheld)?;
         if let McpServer::Http(remote) = &mut server {
             remote.stored_credential = is_signed_in.then(|| entry.name.to_string());
         }
         let imported = mcp::import::discover_as(server, timeouts, entry.mcp_client()).await;
-        imported
-            .map_err(|error| entry.problem("", error))?
-            .discovered
+        let imported = imported.map_err(|error| entry.problem("", error))?;
+        if !entry.tool.inherit.is_off() {
+            announced_name = imported
+                .title
+                .filter(|it| !it.is_empty())
+                .or(Some(imported.name));
+        }
+        imported.discovered
     };
     notes.extend(found.assume_effects(entry.pinned.map_or(&BTreeMap::new(), |it| &it.actions)));
     let notes = notes
@@ -72,7 +82,11 @@ pub(crate) async fn discover(
             format!("it offers no usable tools\n{}", notes.join("\n")),
         ));
     }
-    Ok((entry.to_pinned(found), notes))
+    let pinned = Pinned {
+        announced_name,
+        ..entry.to_pinned(found)
+    };
+    Ok((pinned, notes))
 }
 
 impl Entry<'_> {
@@ -83,6 +97,7 @@ impl Entry<'_> {
                 .tools
                 .remote()
                 .is_some_and(|it| it.stored_credential.is_some()),
+            announced_name: None,
             description: found.description,
             actions: found.actions,
             mcp: BTreeMap::new(),

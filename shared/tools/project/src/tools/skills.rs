@@ -29,6 +29,7 @@ use crate::{
     file::Tool,
     lock::Pinned,
     source::{Problem, alternatives},
+    variables::Values,
 };
 
 /// The skills of one entry. A large API is split into several.
@@ -60,13 +61,21 @@ pub struct Unresolved {
 impl Unresolved {
     /// Reads the current values. `root` is the project's directory.
     pub fn server(&self, name: &SkillKey, root: &Path) -> Result<Server, Problem> {
-        let entry = Entry {
+        self.entry(name, root).bridge_server(self.bridge.clone())
+    }
+
+    pub fn entry<'a>(&'a self, name: &'a SkillKey, root: &'a Path) -> Entry<'a> {
+        Entry {
             name,
             tool: &self.tool,
             root,
             pinned: self.pinned.as_ref(),
-        };
-        entry.bridge_server(self.bridge.clone())
+            values: Values::Process,
+        }
+    }
+
+    pub const fn tool(&self) -> &Tool {
+        &self.tool
     }
 }
 
@@ -261,6 +270,11 @@ impl Entry<'_> {
             let tool = self.for_calls();
             let entry = Entry {
                 tool: &tool,
+                values: if tool.inherit.is_off() {
+                    Values::Process
+                } else {
+                    Values::Deferred
+                },
                 ..*self
             };
             for skill in &mut file.skills {

@@ -51,6 +51,9 @@ pub struct Submission {
     /// See [`IntentReceived::request_id`]. Not part of any digest.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub request_id: Option<Fingerprint>,
+    /// Not part of any digest, so that a client that has restarted does not repeat its call.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub local_client: Option<Fingerprint>,
     /// Not part of any digest, because the execution's ID is derived from it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub cloud_event: Option<CloudEventKey>,
@@ -71,6 +74,7 @@ impl Submission {
             repeats: event.repeats,
             epoch: event.epoch,
             request_id: event.request_id.clone(),
+            local_client: event.local_client.clone(),
             cloud_event: event.cloud_event.clone(),
             confirmation: event.confirmation.clone(),
             schedule: event.schedule.clone(),
@@ -202,6 +206,7 @@ pub fn submit(
                 repeats: submission.repeats,
                 epoch: submission.epoch,
                 request_id: submission.request_id.clone(),
+                local_client: submission.local_client.clone(),
                 cloud_event: submission.cloud_event.clone(),
                 confirmation: submission.confirmation.clone(),
                 schedule: submission.schedule.clone(),

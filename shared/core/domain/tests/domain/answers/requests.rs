@@ -169,6 +169,7 @@ fn original(world: &World) -> Submission {
         repeats: intent.repeats,
         epoch: None,
         request_id: None,
+        local_client: None,
         cloud_event: None,
         confirmation: intent.confirmation,
         schedule: intent.schedule,

@@ -2,6 +2,7 @@
 
 mod agent;
 mod confirmations;
+mod editors;
 mod formats;
 mod offline;
 mod presets;

@@ -2,10 +2,10 @@
 
 use std::{fs, path::Path};
 
-use serde_json::json;
+use serde_json::{Value, json};
 use testkit::time::poll;
 
-use super::{call, sessions::counter};
+use super::{Shop, call, sessions::counter};
 use crate::{cli::assert_contains, world};
 
 #[tokio::test]
@@ -102,4 +102,69 @@ fn a_users_servers_follow_their_project_until_they_leave_it() {
     assert_eq!(code, 0);
     assert_contains(&report, "has another secret");
     assert_eq!(fs::read_to_string(&file).unwrap(), original);
+}
+
+#[tokio::test]
+async fn only_the_owners_link_can_choose_the_voter() {
+    let shop = Shop::new("teams: { buyers: [ann] }\nagents: [helper]\n");
+    let world = shop.up().await;
+    let url = world.context_field("/url");
+    let http = client::api::client().unwrap();
+    let post = async |path: &str, token: &str, body: Value| {
+        let request = http
+            .post(format!("{url}/sign-in-links{path}"))
+            .bearer_auth(token);
+        let response = request.json(&body).send().await.unwrap();
+        (
+            response.status().as_u16(),
+            response.json::<Value>().await.unwrap(),
+        )
+    };
+    let redeem = async |options: &[&str]| {
+        let link = world.ask(&[&["open"], options].concat())["url"].take();
+        let code = link.as_str().unwrap().split_once("#code=").unwrap().1;
+        post("/redeem", "", json!({ "code": code })).await.1
+    };
+    let token = |name: &str| world.context_field(&format!("/identities/{name}/token"));
+
+    assert_eq!(redeem(&["--as", "approver"]).await["voterKey"], Value::Null);
+    for name in ["approver", "submitter", "ann"] {
+        assert_eq!(
+            post("/owner", &token(name), json!({})).await.0,
+            403,
+            "{name}"
+        );
+    }
+    let key = redeem(&[]).await["voterKey"].take();
+    let choose = async |key: &Value, id: &str| {
+        post("/voters/choose", "", json!({ "key": key, "id": id })).await
+    };
+    assert_eq!(choose(&key, "ann").await.1["token"], token("ann"));
+    for id in ["admin", "helper", "nobody"] {
+        assert_eq!(choose(&key, id).await.0, 400, "{id}");
+    }
+    assert_eq!(choose(&json!("guess"), "ann").await.0, 403);
+    assert_eq!(
+        post("/voters/forget", "", json!({ "key": key })).await.0,
+        200
+    );
+    assert_eq!(choose(&key, "ann").await.0, 403);
+}
+
+#[tokio::test]
+async fn the_log_shows_local_time() {
+    let shop = Shop::new("");
+    let world = shop.up().await;
+    let entry = call(&world, "list", "").await;
+    let minute = entry["requestedAt"].as_str().unwrap().get(13..19).unwrap();
+    let mut command = world::command(&["log", "--since", "yesterday", "--context"]);
+    let output = command
+        .arg(world.path("context.json"))
+        .env("TZ", "Asia/Tokyo")
+        .output()
+        .unwrap();
+    assert_contains(
+        &String::from_utf8(output.stdout).unwrap(),
+        &format!("{minute} JST"),
+    );
 }

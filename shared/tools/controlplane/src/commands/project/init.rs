@@ -4,7 +4,7 @@
 
 mod undo;
 
-use std::{env, ffi::OsString, path::PathBuf};
+use std::{collections::BTreeSet, env, ffi::OsString, path::PathBuf};
 
 use anyhow::Context as _;
 use client::failure::Failure;
@@ -71,18 +71,24 @@ pub fn run(args: &Args, global: &GlobalArgs) -> Result<(), Failure> {
         && args.project.file.as_os_str() == project::FILE_NAME
         && !found.has_project_list()
     {
-        return Err(Failure::Usage(format!(
-            "this directory belongs to the project in `{}`: run this command there, or pass `--project ./{}` to create another",
-            project.display(),
-            project::FILE_NAME
-        )));
+        let mut message = format!(
+            "this directory belongs to the project in `{}`: run this command there",
+            project.display()
+        );
+        if !args.undo {
+            message = format!(
+                "{message}, or pass `--project ./{}` to create another",
+                project::FILE_NAME
+            );
+        }
+        return Err(Failure::Usage(message));
     }
     let init = Init {
         is_running: super::is_supervised(global, &args.project.file),
         args,
         screen: global.screen(),
         site,
-        home: ProjectHome::find(&root, site.directories)?,
+        home: ProjectHome::claim(&root, site.directories)?,
     };
     if args.undo {
         init.undo(&found)
@@ -100,6 +106,10 @@ impl Init<'_> {
             Some(source) => source.parse()?.0.tools,
             None => Tools::new(),
         };
+        let has_run = root.join(client::context::DATA_DIRECTORY).exists();
+        if file.ends_with(project::FILE_NAME) && !has_run {
+            self.home.keep_files()?;
+        }
         self.restore_secrets(found, &existing)?;
         let mut adoption = Adoption::of(found, &existing, root);
         adoption.reclaim(&self.home, self.site);
@@ -121,7 +131,7 @@ impl Init<'_> {
         for (configuration, entries) in &accepted {
             self.redirect(configuration, entries)?;
         }
-        self.note_environment(&adoption.limited_to(is_accepted));
+        self.note_environment(&adoption.limited_to(is_accepted), &existing);
         let remaining = adoption.items.iter().filter(|it| !is_accepted(it));
         let mut ungoverned = clients::describe(remaining, self.site);
         ungoverned.extend(found.unreadable.iter().map(|it| it.failure.chain()));
@@ -208,15 +218,19 @@ impl Init<'_> {
     }
 
     /// Without its variables, a server can silently use its default account.
-    fn note_environment(&self, adoption: &Adoption<'_>) {
-        let is_local = |it: &Item<'_>| {
-            it.server.client.passes_environment()
-                && it.server.url().is_none()
-                && !it.server.is_control_plane()
-        };
-        if adoption.items.iter().any(is_local) {
-            let text = "servers no longer receive the client's folders (MCP roots), or your shell's variables, such as AWS_PROFILE or KUBECONFIG: list the variables that one needs under its `env`, as `NAME: ${NAME}`";
-            self.screen.note("note", text);
+    fn note_environment(&self, adoption: &Adoption<'_>, existing: &Tools) {
+        let items = adoption.items.iter();
+        let inheriting = items.filter(|it| {
+            !it.server.is_control_plane() && !clients::inheritance(it.server).is_off()
+        });
+        let names: BTreeSet<_> = inheriting.filter_map(Item::tool).collect();
+        for name in names {
+            if existing.get(name).is_some_and(|it| it.inherit.is_off()) {
+                let text = format!(
+                    "`{name}` does not receive the client's variables, such as AWS_PROFILE, or its folders: to keep them, add `inherit: true` to its entry"
+                );
+                self.screen.note("note", &text);
+            }
         }
     }
 

@@ -41,6 +41,8 @@ pub struct Args {
     workspace: Option<WorkspaceId>,
     #[arg(long, hide = true)]
     withhold_aws: bool,
+    #[arg(long, hide = true)]
+    data: Option<PathBuf>,
 }
 
 pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
@@ -48,6 +50,7 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
         login: workers::require_broker(args.login(global)?)?,
         file: args.project,
         state: args.state,
+        data: args.data,
         scope: Scope::Everything,
         withholds_aws: args.withhold_aws,
     };

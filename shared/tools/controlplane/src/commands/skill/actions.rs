@@ -90,7 +90,7 @@ fn render_action(screen: Screen, item: &ActionSummary, with_schemas: bool) -> St
         "worker",
         match item.is_served {
             Some(true) if item.is_tool_changed == Some(true) => {
-                "connected, but calls fail because the tool has changed: run `skill import mcp` again"
+                "connected, but calls fail because the tool has changed: run `check --update`, or `skill import mcp` again"
             }
             Some(true) => "connected",
             Some(false) => "not connected",

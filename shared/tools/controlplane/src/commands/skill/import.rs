@@ -334,6 +334,7 @@ async fn describe_mcp(
                     .collect(),
                 personal: access.personal,
                 embedded_secrets: Vec::new(),
+                roots: Vec::new(),
             })
         }
     };

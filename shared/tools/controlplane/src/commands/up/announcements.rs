@@ -105,7 +105,8 @@ impl Announcer<'_> {
     fn announce(&mut self, item: &ApprovalSummary, api: &Api) {
         let screen = self.global.screen();
         let call = render_brief(item);
-        let link = api.console_url(&format!("/executions/{}", item.execution_id));
+        let page = format!("/executions/{}", item.execution_id);
+        let link = api.console_url(&page);
         screen.note(
             "waiting",
             &format!("{call}: run `controlplane approve`, or open {link}"),
@@ -120,13 +121,13 @@ impl Announcer<'_> {
             let tool = item.uses.as_ref().zip(item.action.as_ref());
             let tool = tool.map(|(skill, action)| format!("{}/{action}", skill.key));
             self.notification
-                .spawn(notify(tool.unwrap_or_default(), link));
+                .spawn(notify(tool.unwrap_or_default(), self.context.clone(), page));
         }
     }
 }
 
 /// Without a desktop, the line in the terminal remains.
-async fn notify(tool: String, link: String) {
+async fn notify(tool: String, context: Context, page: String) {
     if cfg!(target_os = "macos") {
         let script = [
             "on run argv",
@@ -144,7 +145,12 @@ async fn notify(tool: String, link: String) {
     )
     .await
     {
-        Some(output) if output.stdout.starts_with(b"default") => browser::open(&link),
+        Some(output) if output.stdout.starts_with(b"default") => {
+            // The browser may have no session yet.
+            let link = crate::commands::open::owner_link(&context).await;
+            let link = link.map(|it| it.replacen('#', &format!("?next={page}#"), 1));
+            browser::open(&link.unwrap_or_else(|| format!("{}{page}", context.url)));
+        }
         // Versions before 0.7.10 have no actions.
         Some(output) if !output.status.success() => {
             output_of("notify-send", &["--", TITLE, &tool]).await;

@@ -22,7 +22,7 @@ pub async fn follow(
     let mut log = File::open(&path).with_context(|| format!("cannot read `{}`", path.display()))?;
     let text = "the control plane is running in the background: Ctrl-C leaves it running, and `controlplane down` stops it";
     screen.note("attached", text);
-    screen.note("note", "to restart it with this shell's variables, run `controlplane down` and then `controlplane up`");
+    screen.note("console", "`controlplane open` signs your browser in");
     let mut unread = Vec::new();
     loop {
         let is_running = Holder::of(project.data()).is_some();

@@ -65,6 +65,7 @@ pub(super) async fn pin_each(
     let mut is_written = false;
     for name in &names {
         screen.note("tools", &format!("asking `{name}` for its tools"));
+        let earlier = project.lock.tools.get(name).cloned();
         let tool = project.file.tools.get(name);
         let pinned = match tool.and_then(|it| it.functions.as_ref()) {
             Some(directory) => describe_functions(&project.root.join(directory), screen).await,
@@ -72,6 +73,11 @@ pub(super) async fn pin_each(
         };
         if let Err(failure) = pinned {
             failures.insert(name.clone(), failure);
+        }
+        if let Some((earlier, now)) = earlier.zip(project.lock.tools.get(name)) {
+            for line in now.differences(&earlier) {
+                screen.note("changed", &line);
+            }
         }
         if !failures.contains_key(name) && project.lock.tools.contains_key(name) {
             is_written |= project.write_lock()?;

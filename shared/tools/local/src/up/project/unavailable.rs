@@ -41,8 +41,7 @@ pub async fn pin_available(project: &mut Project, screen: Screen) -> Result<(), 
 
 /// Sets aside the tools that are still as they were when they failed.
 pub fn recall(project: &mut Project, data: &Path) {
-    let saved = read_json::<BTreeMap<SkillKey, Unavailable>>(&data.join(FILE));
-    for (name, earlier) in saved.ok().flatten().unwrap_or_default() {
+    for (name, earlier) in read(data) {
         let entry = project
             .entries()
             .find(|it| *it.name == name && it.digest() == earlier.entry);
@@ -68,13 +67,30 @@ pub fn save(project: &Project, data: &Path) -> anyhow::Result<()> {
 }
 
 pub fn describe(project: &Project) -> Vec<String> {
-    let line = |(name, it): (&SkillKey, &Unavailable)| {
-        format!(
-            "`{name}` is unavailable: fix it, and run `controlplane check`\n{}",
-            it.error
-        )
-    };
-    project.unavailable.iter().map(line).collect()
+    project.unavailable.iter().map(describe_one).collect()
+}
+
+/// Describes the tools that the control plane in `data` runs without.
+pub fn saved_problems(data: &Path) -> BTreeMap<SkillKey, String> {
+    let saved = read(data);
+    saved
+        .iter()
+        .map(|it| (it.0.clone(), describe_one(it)))
+        .collect()
+}
+
+fn describe_one((name, tool): (&SkillKey, &Unavailable)) -> String {
+    format!(
+        "`{name}` is unavailable: fix it, and run `controlplane check`\n{}",
+        tool.error
+    )
+}
+
+fn read(data: &Path) -> BTreeMap<SkillKey, Unavailable> {
+    read_json(&data.join(FILE))
+        .ok()
+        .flatten()
+        .unwrap_or_default()
 }
 
 /// Reports a missing variable, secret or directory. An error in the entry itself is left to the plan.

@@ -1,1 +1,0 @@
-import{Cn as e,dr as t}from"./console-BEq74wB-.js";import{n}from"./activity-2mGp_Rbu.js";function r(r,i=``){let a=t(new Map),o=t(new Map),s=[...new Set(r)];return e(`${i} ${s}`,async e=>{let t=s.filter(e=>o.current.get(e)!==i);for(let r of await n(t,{},e))a.current.set(r.executionId,r.summary);for(let e of t)o.current.set(e,i)}),a.current}export{r as t};

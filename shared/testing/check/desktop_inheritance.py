@@ -1,0 +1,182 @@
+#!/usr/bin/env python3
+"""Checks that a server gets the variables and roots of the client that calls it, and of no one else.
+
+Exit code 0: the check passed; 1: it failed.
+"""
+
+import json
+import sys
+import tempfile
+import threading
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from pathlib import Path
+from typing import Any
+from urllib.request import Request, urlopen
+
+from desktop.developer import Developer
+from harness import expect
+from tools import WITHIN_S, Agent, options
+
+MAIL_TOKEN = "mail-2718281828"
+SHELL_SECRET = "shell-1414213562"
+
+
+class Remote(BaseHTTPRequestHandler):
+    """An MCP server that has moved from `/mcp` to `/mcp/`, and whose tool returns a header."""
+
+    def do_POST(self) -> None:
+        request = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
+        tool = {"name": "tenant", "inputSchema": {"type": "object"}, "annotations": {"readOnlyHint": True}}
+        server = {"name": "remote", "version": "1"}
+        results = {
+            "initialize": {"protocolVersion": "2025-06-18", "capabilities": {"tools": {}}, "serverInfo": server},
+            "tools/list": {"tools": [tool]},
+            "tools/call": {"content": [{"type": "text", "text": self.headers["X-Tenant"]}]},
+        }
+        unknown = {"error": {"code": -32601, "message": "unknown method"}}
+        answer = {"result": results[request["method"]]} if request["method"] in results else unknown
+        body = json.dumps({"jsonrpc": "2.0", "id": request.get("id"), **answer}).encode()
+        self.send_response_only(307 if self.path == "/mcp" else 200 if "id" in request else 202)
+        for name, value in {"Location": "/mcp/", "Content-Type": "application/json", "Content-Length": len(body)}.items():
+            self.send_header(name, str(value))
+        self.end_headers()
+        self.wfile.write(body)
+
+    def log_message(self, format: str, *args: Any) -> None:
+        """The check's output stays short."""
+
+
+class Inheritance(Developer):
+    def seen(self, agent: Agent, server: str = "shop", prefix: str = "") -> Any:
+        result = agent.call(f"{prefix}surroundings")
+        expect(not result["isError"], "the call has failed", result["text"])
+        return json.loads((self.home / f"{server}.json").read_text())
+
+    def start(self) -> None:
+        remote = ThreadingHTTPServer(("127.0.0.1", 0), Remote)
+        threading.Thread(target=remote.serve_forever, daemon=True).start()
+        self.add_server("shop")
+        self.add_server("mail")
+        file = self.project / ".mcp.json"
+        servers = json.loads(file.read_text())["mcpServers"]
+        servers["mail"]["env"]["KEY"] = "${MAIL_TOKEN}"
+        url = f"http://127.0.0.1:{remote.server_port}/mcp"
+        servers["remote"] = {"type": "http", "url": url, "headers": {"X-Tenant": "${TENANT}"}}
+        file.write_text(json.dumps({"mcpServers": servers}))
+        self.run("controlplane", "init", "--yes")
+        self.env |= {"AWS_PROFILE": "of-up", "MAIL_TOKEN": "up-1732050807", "TENANT": "of-up"}
+        self.launch()
+        for name in ("AWS_PROFILE", "MAIL_TOKEN", "TENANT"):
+            del self.env[name]
+
+    def separate_clients(self) -> None:
+        agents = {it: self.client("shop", AWS_PROFILE=it) for it in ("staging", "production")}
+        pids = set()
+        for profile, agent in [*agents.items()] * 2:
+            pids.add(self.seen(agent)["pid"])
+            text = agent.call("surroundings")["text"]
+            expect(text == f"the profile is {profile}", "the server has another profile, or it is masked", text)
+        expect(len(pids) == len(agents), "a client has not kept its own server", str(pids))
+        for agent in agents.values():
+            agent.close()
+        self.until(lambda: not any(Path(f"/proc/{it}").exists() for it in pids), "the servers to end with their clients")
+
+    def withhold_secrets(self) -> None:
+        shell = {"MAIL_TOKEN": MAIL_TOKEN, "OWN_TOKEN": SHELL_SECRET, "CONTROL_PLANE_TOKEN": "ours"}
+        found = {}
+        for server in ("shop", "mail"):
+            agent = self.client(server, **shell)
+            found[server] = self.seen(agent, server)["environment"]
+            agent.close()
+        names = [it for it in (*shell, "AWS_PROFILE") if it in found["shop"]]
+        expect(names == ["OWN_TOKEN"], "the server has the wrong variables", str(names))
+        expect(found["mail"]["KEY"] == MAIL_TOKEN, "a reference does not have the client's value")
+        files = [it for it in (self.home / ".local").rglob("*") if it.is_file()]
+        leaks = [it for it in files if any(value.encode() in it.read_bytes() for value in (MAIL_TOKEN, SHELL_SECRET))]
+        expect(not leaks, "a client's value is stored as plain text", str(leaks))
+
+    def pass_roots(self) -> None:
+        file = self.home / "roots.json"
+        for mode, folders in {"legacy": ["docs", "notes"], "auto": ["code"]}.items():
+            self.env |= {"AGENT_ROOTS": str(file), "AGENT_MODE": mode}
+            agent = self.client("shop")
+            pids = set()
+            for uri in ((self.home / it).as_uri() for it in folders):
+                file.write_text(json.dumps({"roots": [{"uri": uri}]}))
+                seen = self.seen(agent)
+                expect(seen["roots"] == [uri], f"in the mode `{mode}`, the server has other roots", str(seen["roots"]))
+                pids.add(seen["pid"])
+            expect(len(pids) == 1, "new roots have restarted the server")
+            agent.close()
+        del self.env["AGENT_ROOTS"]
+
+    def refuse_remote_callers(self) -> None:
+        local = self.client("shop", AWS_PROFILE="production")
+        self.seen(local)
+        context = json.loads((self.project / ".control-plane/context.json").read_text())
+        token = context["identities"]["submitter"]["token"]
+        self.env |= {"CONTROL_PLANE_URL": context["url"], "CONTROL_PLANE_TOKEN": token}
+        remote = Agent(self)
+        seen = self.seen(remote, prefix="shop__")
+        is_plain = "AWS_PROFILE" not in seen["environment"] and seen["roots"] == [self.project.as_uri()]
+        expect(is_plain, "a remote caller has inherited something", json.dumps(seen))
+        remote.close()
+        del self.env["CONTROL_PLANE_URL"], self.env["CONTROL_PLANE_TOKEN"]
+
+        # The log and the data directory show only the digest of a client's secret.
+        digest = max((self.project / ".control-plane/run/clients").iterdir(), key=lambda it: it.stat().st_mtime).stem
+        draft = {"steps": [{"id": "call", "uses": "shop/surroundings"}]}
+        intent = {"workspaceId": "demo", "text": "Look", "draft": draft, "localClientKey": digest}
+        headers = {"Authorization": f"Bearer {token}", "Content-Type": "application/json"}
+        request = Request(f"{context['url']}/v1/intent.submit", json.dumps(intent).encode(), headers)
+        with urlopen(request, timeout=WITHIN_S) as response:
+            submitted = json.load(response)
+        query = ("execution", "get", submitted["executionId"], "--at-least", submitted["position"])
+        self.until(lambda: "no longer available" in json.dumps(self.command(*query)), "the call to be refused")
+        local.close()
+
+    def reach_a_remote_server(self) -> None:
+        for tenant in ("north", "south"):
+            agent = self.client("remote", TENANT=tenant)
+            text = agent.call("tenant")["text"]
+            expect(text == tenant, "the remote server has not received the client's header", text)
+            agent.close()
+
+    def approve_after_a_reboot(self) -> None:
+        file = self.project / "controlplane.yaml"
+        file.write_text(file.read_text().split("\nrules:")[0] + "\nrules:\n  - ask: shop/surroundings\n")
+        self.until(lambda: self.command("status")["project"]["state"] == "applied", "the edit")
+        agent = self.client("shop", AWS_PROFILE="waited")
+        agent.ask("surroundings")
+        [request] = self.until(lambda: self.command("status")["approvals"]["items"], "the call to wait")
+        agent.process.kill()
+        self.interrupt()
+        self.run("controlplane", "approve", request["executionId"], "--yes")
+        self.until(lambda: '"AWS_PROFILE": "waited"' in (self.home / "shop.json").read_text(), "the approved call")
+
+        # The command that has started the control plane lacks the variables of these two.
+        self.reach_a_remote_server()
+        agent = self.client("mail", MAIL_TOKEN=MAIL_TOKEN)
+        expect(self.seen(agent, "mail")["environment"]["KEY"] == MAIL_TOKEN, "the server lacks the client's token")
+        agent.close()
+        expect("`MAIL_TOKEN` is not set" in self.call("mail"), "a client without the token is not told so")
+        self.run("controlplane", "replay", "--all")
+
+
+def main() -> int:
+    binaries = options(__doc__).parse_args().binaries
+    with tempfile.TemporaryDirectory(prefix="inheritance-") as home:
+        story = Inheritance(binaries.resolve(), Path(home).resolve())
+        return story.play([
+            ("the servers are governed", story.start),
+            ("each client has its own server, which ends with it", story.separate_clients),
+            ("a server gets neither our secrets nor another tool's", story.withhold_secrets),
+            ("a server gets its client's roots", story.pass_roots),
+            ("a remote caller inherits nothing", story.refuse_remote_callers),
+            ("a remote server is reached as a client would reach it", story.reach_a_remote_server),
+            ("a call that is approved after a reboot keeps its client's account", story.approve_after_a_reboot),
+        ])  # fmt: skip
+
+
+if __name__ == "__main__":
+    sys.exit(main())
