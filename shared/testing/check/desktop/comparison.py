@@ -5,7 +5,7 @@ import re
 import subprocess
 import sys
 from collections.abc import Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 
 from coding_agents.agents import Agent, Codex
@@ -13,8 +13,6 @@ from harness import WITHIN_S, expect
 
 TOOLS = ("stock", "account", "customers", "surroundings")
 WAITING_TOOLS = ("wait_for_result", "cancel_execution")
-# The variables whose values differ each time that an agent starts.
-PER_SESSION = re.compile("SESSION|_PID$|SOCKET|^PATH$")
 TOKEN = "not-for-git-3141592653"
 
 
@@ -34,6 +32,8 @@ class Comparison:
     def __init__(self, agent: Agent) -> None:
         self.agent = agent
         self.calls = agent.project.parent / "calls"
+        # The variables whose values differ each time that the agent starts.
+        self.per_session: set[str] = set()
         agent.env |= {"AWS_PROFILE": "staging", "OTHER_API_KEY": "only-for-some-clients"}
 
     def parts(self) -> list[tuple[str, Callable[[], None]]]:
@@ -65,7 +65,7 @@ class Comparison:
         seen = [fact for fact in facts if any(fact in it for it in results)]
         expect(seen == list(facts[:2]), "the results are wrong", "\n".join(results))
         found = json.loads(self.calls.with_suffix(".json").read_text())
-        environment = {name: "" if PER_SESSION.search(name) else it for name, it in found["environment"].items()}
+        environment = {name: "" if name in self.per_session else it for name, it in found["environment"].items()}
         # A server gets its own directory from a client without roots.
         roots = found["roots"] or [self.agent.project.as_uri()]
         return Observation(sorted(offered), seen, self.calls.read_text().split(), environment, roots)
@@ -75,7 +75,9 @@ class Comparison:
         server = {"command": sys.executable, "args": [str(Path(__file__).with_name("shop.py"))], "env": variables}
         self.file = self.agent.add_server("my-shop", server, denied="customers")
         self.original = self.file.read_bytes()
-        self.direct = self.observe()
+        first, second = self.observe(), self.observe()
+        self.per_session = {name for name, it in first.environment.items() if second.environment[name] != it}
+        self.direct = replace(first, environment=first.environment | dict.fromkeys(self.per_session, ""))
         expect(self.direct.calls == ["stock", "account", "surroundings"], "the client does not deny the tool", str(self.direct))
 
     def expect_same(self) -> None:

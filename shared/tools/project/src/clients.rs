@@ -276,12 +276,10 @@ pub fn inheritance(server: &Server) -> Inherit {
     if server.client.passes_environment() || server.url().is_some() {
         return Inherit::All(true);
     }
-    let names = passed_variables(server);
-    if names.is_empty() {
-        Inherit::default()
-    } else {
-        Inherit::Only(names)
+    if server.client == Client::Codex {
+        return Inherit::Only(passed_variables(server));
     }
+    Inherit::default()
 }
 
 impl Candidate {

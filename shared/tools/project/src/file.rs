@@ -259,7 +259,12 @@ pub struct Example {
     pub expect: Option<contracts::rule::Decision>,
 }
 
-/// `true`, or the names of the variables to inherit.
+/// The variables that every client passes to its servers.
+const BASIC_VARIABLES: [&str; 10] = [
+    "HOME", "LANG", "LC_ALL", "LOGNAME", "PATH", "SHELL", "TERM", "TMPDIR", "TZ", "USER",
+];
+
+/// `true`, or the names of the variables to inherit besides basic ones, such as `PATH` and `HOME`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(untagged)]
 pub enum Inherit {
@@ -281,7 +286,7 @@ impl Inherit {
     pub fn includes(&self, variable: &str) -> bool {
         match self {
             Self::All(is_on) => *is_on,
-            Self::Only(names) => names.contains(variable),
+            Self::Only(names) => names.contains(variable) || BASIC_VARIABLES.contains(&variable),
         }
     }
 
