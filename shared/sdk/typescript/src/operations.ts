@@ -2581,7 +2581,8 @@ export interface BackupReport {
   state: BackupState;
 }
 
-export type ToolState = "starting" | "running" | "standby" | "differs" | "failed" | "not_installed";
+export type ToolState =
+  "starting" | "running" | "standby" | "differs" | "failed" | "needs_sign_in" | "changed" | "not_installed";
 
 export interface ToolStatus {
   /** Why the tool is not running, or would not start again. */
@@ -2857,6 +2858,11 @@ export interface IntentSubmitInput {
    * compared. Ignored if the request has an idempotency key.
    */
   join?: Join;
+  /**
+   * The secret of a local MCP client, whose environment and roots apply to tools with `inherit`. Only `controlplane
+   * mcp` has one. It is not compared with that of an identical request.
+   */
+  localClientKey?: string;
   /**
    * The message that the intent comes from. One sender's messages in a thread share a task, which this opens if
    * necessary. Requires the `task.open` grant and an idempotency key.

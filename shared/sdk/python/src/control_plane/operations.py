@@ -2521,7 +2521,7 @@ class BackupReport(TypedDict):
     replacedAt: NotRequired[str]
     state: BackupState
 
-ToolState = Literal["starting", "running", "standby", "differs", "failed", "not_installed"]
+ToolState = Literal["starting", "running", "standby", "differs", "failed", "needs_sign_in", "changed", "not_installed"]
 
 
 class ToolStatus(TypedDict):
@@ -2776,6 +2776,9 @@ class IntentSubmitInput(TypedDict):
     # finishes unless its result was collected with `execution.caller.report`. If a `draft` is specified, `text` is not
     # compared. Ignored if the request has an idempotency key.
     join: NotRequired[Join]
+    # The secret of a local MCP client, whose environment and roots apply to tools with `inherit`. Only `controlplane
+    # mcp` has one. It is not compared with that of an identical request.
+    localClientKey: NotRequired[str]
     # The message that the intent comes from. One sender's messages in a thread share a task, which this opens if
     # necessary. Requires the `task.open` grant and an idempotency key.
     message: NotRequired[MessageInput]
