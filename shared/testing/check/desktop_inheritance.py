@@ -37,7 +37,11 @@ class Remote(BaseHTTPRequestHandler):
         answer = {"result": results[request["method"]]} if request["method"] in results else unknown
         body = json.dumps({"jsonrpc": "2.0", "id": request.get("id"), **answer}).encode()
         self.send_response_only(307 if self.path == "/mcp" else 200 if "id" in request else 202)
-        for name, value in {"Location": "/mcp/", "Content-Type": "application/json", "Content-Length": len(body)}.items():
+        for name, value in {
+            "Location": "/mcp/",
+            "Content-Type": "application/json",
+            "Content-Length": len(body),
+        }.items():
             self.send_header(name, str(value))
         self.end_headers()
         self.wfile.write(body)
@@ -79,7 +83,9 @@ class Inheritance(Developer):
         expect(len(pids) == len(agents), "a client has not kept its own server", str(pids))
         for agent in agents.values():
             agent.close()
-        self.until(lambda: not any(Path(f"/proc/{it}").exists() for it in pids), "the servers to end with their clients")
+        self.until(
+            lambda: not any(Path(f"/proc/{it}").exists() for it in pids), "the servers to end with their clients"
+        )
 
     def withhold_secrets(self) -> None:
         shell = {"MAIL_TOKEN": MAIL_TOKEN, "OWN_TOKEN": SHELL_SECRET, "CONTROL_PLANE_TOKEN": "ours"}

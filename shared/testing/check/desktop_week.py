@@ -40,7 +40,9 @@ class Week(Developer):
         self.launch()
         self.expect_stock("shop")
         expect("tablelib" in self.run("controlplane", "status"), "`status` does not show the server's error")
-        doctor = subprocess.run(["controlplane", "doctor"], cwd=self.root, env=self.env, capture_output=True, check=False)
+        doctor = subprocess.run(
+            ["controlplane", "doctor"], cwd=self.root, env=self.env, capture_output=True, check=False
+        )
         expect(b"tablelib" in doctor.stdout, "`doctor` does not show the server's error", doctor.stdout.decode())
         lines = [it for it in self.log.read_text().splitlines() if it and not it.startswith("warning")]
         is_plain = not any(word in self.log.read_text() for word in ("bundle", "trust root", "nats://", "projector"))
@@ -168,7 +170,8 @@ class Week(Developer):
         shutil.copytree(self.project, self.root, symlinks=True)
         self.expect_stopped("in a copy that nobody has confirmed")
         self.git("worktree", "add", "--quiet", "../worktree", "main")
-        for self.root in (self.home / "copy", self.home / "worktree"):
+        for root in (self.home / "copy", self.home / "worktree"):
+            self.root = root
             self.launch()
             expect("no calls" in self.run("controlplane", "log"), f"the {self.root.name} shares the original's log")
             expect("read with" in self.call("shop", "customers"), f"the {self.root.name} lacks the password")
@@ -176,7 +179,9 @@ class Week(Developer):
 
         self.git("clone", "--quiet", ".", "../clone")
         self.root = self.home / "clone"
-        subprocess.run(["controlplane", "check"], cwd=self.root, env=self.env, capture_output=True, timeout=WITHIN_S, check=False)
+        subprocess.run(
+            ["controlplane", "check"], cwd=self.root, env=self.env, capture_output=True, timeout=WITHIN_S, check=False
+        )
         (self.root / ".control-plane-private/shop.argument").write_text(PASSWORD)
         expect(not self.git("status", "--porcelain"), "git would get the secret of a clone")
         self.root = self.project

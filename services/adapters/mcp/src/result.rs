@@ -498,7 +498,7 @@ fn describe_state(output: &GetOutput) -> String {
     sentences.join(" ")
 }
 
-/// Describes a call that has just been made. Its agent knows of no steps, and has no use for the times.
+/// Describes why a call is pending. Its agent knows of no steps, and has no use for the times.
 fn describe_wait(output: &GetOutput) -> String {
     let mut text = describe_state(output);
     for reason in reasons(output).filter(|it| it.kind == Standing::Approval) {
@@ -511,8 +511,7 @@ fn describe_wait(output: &GetOutput) -> String {
         }
     }
     let step = format!("Step `{}`", contracts::operations::intent::CALL_STEP);
-    text.replace(&format!("{step} has been"), "The call is")
-        .replace(&step, "The call")
+    text.replace(&step, "The call")
 }
 
 /// Returns the result of a finished execution. If the step completed, its output is returned even if the run was

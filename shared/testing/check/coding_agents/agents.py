@@ -203,7 +203,9 @@ class Copilot(Agent):
 
     def add_server(self, name: str, server: Json, denied: str) -> Path:
         tools = [it for it in ("stock", "account", "customers", "surroundings") if it != denied]
-        return self.save_in_project(".mcp.json", json.dumps({"mcpServers": {name: server | {"tools": tools}}}, indent=2))
+        return self.save_in_project(
+            ".mcp.json", json.dumps({"mcpServers": {name: server | {"tools": tools}}}, indent=2)
+        )
 
     def call_server(self, server: str, tool: str) -> str:
         return self.call(f"{server}-{tool}", {})

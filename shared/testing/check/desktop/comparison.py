@@ -78,7 +78,11 @@ class Comparison:
         first, second = self.observe(), self.observe()
         self.per_session = {name for name, it in first.environment.items() if second.environment[name] != it}
         self.direct = replace(first, environment=first.environment | dict.fromkeys(self.per_session, ""))
-        expect(self.direct.calls == ["stock", "account", "surroundings"], "the client does not deny the tool", str(self.direct))
+        expect(
+            self.direct.calls == ["stock", "account", "surroundings"],
+            "the client does not deny the tool",
+            str(self.direct),
+        )
 
     def expect_same(self) -> None:
         observed = self.observe()

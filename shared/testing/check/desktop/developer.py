@@ -105,4 +105,6 @@ class Developer(Check):
         finally:
             # A control plane in the background is no child of this process.
             for file in self.home.glob("*/controlplane.yaml"):
-                subprocess.run(["controlplane", "down"], cwd=file.parent, env=self.env, capture_output=True, check=False)
+                subprocess.run(
+                    ["controlplane", "down"], cwd=file.parent, env=self.env, capture_output=True, check=False
+                )

@@ -80,7 +80,8 @@ def write(folder: Path, chat_url: str, rules: list[Json], tools: Json | None = N
     }
     cellar = office | {"command": ["sh", "-c", 'test ! -e cellar.broken && exec "$0" "$1"', *office["command"]]}
     project = {
-        "tools": {"office": office, "annex": office, "cellar": cellar, "desk": {"imported": "desk.skill.json"}} | (tools or {}),
+        "tools": {"office": office, "annex": office, "cellar": cellar, "desk": {"imported": "desk.skill.json"}}
+        | (tools or {}),
         "rules": rules,
         "teams": {"contractors": ["gus", "group:temps"]},
         "agents": [AGENT],

@@ -23,6 +23,7 @@ pub fn requests(event: EventName) -> Value {
             "receivedAt": AT,
             "epoch": AT,
             "requestId": FINGERPRINT,
+            "localClient": FINGERPRINT,
             "actorId": "ada@example.org",
             "channelKey": "chat",
             "cloudEvent": { "source": "/shop", "id": "order-4711" },
