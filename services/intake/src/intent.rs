@@ -100,6 +100,7 @@ pub(crate) async fn submit(
             .local_client_key
             .as_ref()
             .map(contracts::requester::local_client_id),
+        local_environment: input.local_environment,
         cloud_event: idempotency_key.and_then(ScopedIdempotencyKey::cloud_event),
         confirmation: None,
         schedule: None,

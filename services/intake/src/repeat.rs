@@ -96,14 +96,21 @@ pub(crate) async fn submit(
             let is_joinable = |state: &ExecutionState| {
                 call.actor().owns(state.requester()) && intake::is_joinable(state, join, now)
             };
-            if state.as_ref().map_or(true, |it| is_joinable(it)) {
-                if Box::pin(outdated::withdraw(call, &history)).await? {
-                    continue;
+            match state {
+                Ok(known) if !is_joinable(known) => {
+                    let is_own = call.actor().owns(known.requester());
+                    repeats = intake::repeated_call(known).filter(|_call| is_own);
                 }
-                return joined(history, id(latest));
+                Ok(known) if !submission.has_environment_of(known) => {
+                    repeats = intake::unjoined_call(known);
+                }
+                Ok(_) | Err(_) => {
+                    if Box::pin(outdated::withdraw(call, &history)).await? {
+                        continue;
+                    }
+                    return joined(history, id(latest));
+                }
             }
-            let own = state.ok().filter(|it| call.actor().owns(it.requester()));
-            repeats = own.and_then(intake::repeated_call);
         }
         let epoch = call.intake.host.catalogue.log_epoch();
         let next = (repeats.is_some() || epoch.is_some()).then(|| Submission {

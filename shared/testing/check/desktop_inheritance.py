@@ -8,6 +8,7 @@ import json
 import sys
 import tempfile
 import threading
+from functools import partial
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from typing import Any
@@ -148,6 +149,37 @@ class Inheritance(Developer):
             expect(text == tenant, "the remote server has not received the client's header", text)
             agent.close()
 
+    def follow_the_client(self) -> None:
+        context = str(self.project / ".control-plane/context.json")
+        for folder, expected in {self.home: self.home, self.project / "src": self.project}.items():
+            self.root = folder
+            agent = Agent(self, "controlplane", "--context", context, "mcp", "--skill", "shop")
+            seen = self.seen(agent)
+            agent.close()
+            is_there = seen["directory"] == str(expected) and seen["roots"] == [expected.as_uri()]
+            expect(is_there, f"the server of a client in `{folder}` works elsewhere", json.dumps(seen))
+        self.root = self.project
+
+    def keep_identical_calls_apart(self) -> None:
+        def waiting(count: int) -> Any:
+            items = self.command("status")["approvals"]["items"]
+            return len(items) == count and items
+
+        agents = {it: self.client("shop", AWS_PROFILE=it, TERM_SESSION_ID="1") for it in ("production", "staging")}
+        for count, agent in enumerate(agents.values(), 1):
+            agent.ask("surroundings")
+            requests = self.until(partial(waiting, count), "each client's own call to wait")
+        agents["staging"].process.kill()
+        for request in requests:
+            self.run("controlplane", "approve", request["executionId"], "--yes")
+        # A client that has restarted in another terminal still gets the result of its call.
+        agents["staging"] = self.client("shop", AWS_PROFILE="staging", TERM_SESSION_ID="2")
+        agents["staging"].ask("surroundings")
+        for profile, agent in agents.items():
+            text = agent.answer()["text"]
+            expect(f"the profile is {profile}" in text, "a client has received another's result", text)
+            agent.close()
+
     def approve_after_a_reboot(self) -> None:
         file = self.project / "controlplane.yaml"
         file.write_text(file.read_text().split("\nrules:")[0] + "\nrules:\n  - ask: shop/surroundings\n")
@@ -180,7 +212,9 @@ def main() -> int:
             ("a server gets its client's roots", story.pass_roots),
             ("a remote caller inherits nothing", story.refuse_remote_callers),
             ("a remote server is reached as a client would reach it", story.reach_a_remote_server),
+            ("a server follows its client out of the project", story.follow_the_client),
             ("a call that is approved after a reboot keeps its client's account", story.approve_after_a_reboot),
+            ("identical calls for different accounts stay apart", story.keep_identical_calls_apart),
         ])  # fmt: skip
 
 

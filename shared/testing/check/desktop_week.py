@@ -17,6 +17,7 @@ from harness import expect
 from tools import WITHIN_S, options
 
 PASSWORD = "not-for-git-3141592653"
+OTHER_PASSWORD = "S3cret!pw"
 LINES_MAX = 15
 RULES = """
 rules:
@@ -30,7 +31,7 @@ budgets:
 
 class Week(Developer):
     def start_with_a_broken_server(self) -> None:
-        self.add_server("shop", f"postgres://shop:{PASSWORD}@db/shop")
+        self.add_server("shop", f"postgres://shop:{PASSWORD}@db/shop", "-p", OTHER_PASSWORD)
         self.add_server("mail")
         (self.project / "mail.broken").touch()
         self.run("controlplane", "init", "--yes")
@@ -50,7 +51,8 @@ class Week(Developer):
 
     def echo_a_password(self) -> None:
         result = self.call("shop", "customers")
-        expect("read with" in result and PASSWORD not in result, "the password has reached the agent", result)
+        is_masked = PASSWORD not in result and OTHER_PASSWORD not in result
+        expect("read with" in result and is_masked, "a password has reached the agent", result)
         stored = [it for it in (self.project / ".control-plane").resolve().rglob("*") if it.is_file()]
         expect(all(PASSWORD.encode() not in it.read_bytes() for it in stored), "the password is stored")
 
@@ -111,6 +113,16 @@ class Week(Developer):
         agent.close()
         self.until(lambda: self.state("notes")["state"] == "running", "the repaired server")
 
+    def hang(self) -> None:
+        (self.project / "notes.silent").touch()
+        agent = self.client("notes")
+        agent.ask("stock")
+        self.until(lambda: "has not answered" in self.run("controlplane", "status"), "the silence to be reported")
+        (self.project / "notes.silent").unlink()
+        expect(agent.answer()["text"] == "42 stock", "the call has not waited for the start")
+        agent.close()
+        self.until(lambda: self.state("notes")["state"] == "running", "the repaired server")
+
     def change_a_description(self) -> None:
         (self.project / "notes.changed").touch()
         expect("check --update" in self.call("notes"), "the agent is not told what to do")
@@ -135,6 +147,13 @@ class Week(Developer):
             expect("read with" in self.call("shop", "customers"), "the server has lost its password")
             expect(calls in self.run("controlplane", "log", "--limit=1000"), "the log is lost")
             expect(not self.git("status", "--porcelain"), "git sees a change", self.git("status", "--porcelain"))
+
+    def lose_the_project_file(self) -> None:
+        file = self.project / "controlplane.yaml"
+        text = file.read_text()
+        file.unlink()
+        self.run("controlplane", "init", "--yes")
+        expect(file.read_text() == text, "`init` has not restored the file", file.read_text())
 
     def switch(self, *words: str) -> str:
         """Changes the project file with git, and returns the state in which `up` leaves it."""
@@ -165,10 +184,11 @@ class Week(Developer):
             expect(self.switch("switch", "--quiet", branch) == "applied", f"`{branch}` needs a third confirmation")
 
     def copy(self) -> None:
-        self.interrupt_background()
         self.root = self.home / "copy"
         shutil.copytree(self.project, self.root, symlinks=True)
+        expect("the tools are []" in self.call("shop"), "a client in the copy uses the original's servers")
         self.expect_stopped("in a copy that nobody has confirmed")
+        self.interrupt_background()
         self.git("worktree", "add", "--quiet", "../worktree", "main")
         for root in (self.home / "copy", self.home / "worktree"):
             self.root = root
@@ -214,8 +234,10 @@ def main() -> int:
             ("a new server is reported, and then governed", week.add_a_server),
             ("a command starts it after `kill -9`", week.crash),
             ("a server that breaks while it is in use is reported, and recovers", week.break_while_running),
+            ("a server that hangs at its start is reported", week.hang),
             ("a changed tool is reported with its difference", week.change_a_description),
             ("`git clean` destroys nothing", week.clean),
+            ("`init` restores a deleted project file", week.lose_the_project_file),
             ("a branch is confirmed once, unless it undoes a restriction", week.switch_branches),
             ("a copy and a worktree get their own control plane", week.copy),
             ("a project that is renamed while it runs starts again", week.rename),

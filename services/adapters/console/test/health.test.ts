@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { checkedIn, reportedProblems } from '../src/model/health';
+import { checkedIn, reportedProblems, serverState } from '../src/model/health';
 
 test('the health page names a failing backup and a tool that is not running', () => {
   const health: Parameters<typeof checkedIn>[0] = {
@@ -31,4 +31,15 @@ test('the health page reports only the restore that has replaced the installatio
   expect(reportedProblems({ replicas })).toEqual([
     'A restore has replaced this installation. Use the restored one.',
   ]);
+});
+
+test('a server is down only if no runner has it working', () => {
+  const failed = { host: 'n1', places: {}, tools: { shop: { state: 'failed', reason: 'no key' } } } as const;
+  const running = { host: 'n2', places: {}, tools: { shop: { state: 'running' } } } as const;
+  expect(serverState({ runners: [failed] }, 'shop')).toEqual({
+    problem: 'is not running: no key',
+    isDown: true,
+  });
+  expect(serverState({ runners: [failed, running] }, 'shop')).toBeUndefined();
+  expect(serverState({ runners: [failed] }, 'desk')).toBeUndefined();
 });

@@ -75,7 +75,7 @@ pub fn blocked(settings: &HookSettings, cause: &Failure) -> Failure {
         "the control plane is unreachable, so no call can run"
     };
     let advice = format!(
-        "{}\nIf someone else operates the control plane, contact them.",
+        "{}\nIf someone else operates the control plane, contact them. If you have stopped using it, run `controlplane hook enroll --remove`.",
         cause.chain()
     );
     Failure::unreachable(what, advice)

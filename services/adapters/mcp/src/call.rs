@@ -46,6 +46,7 @@ use crate::{
     catalogue::protocol_error,
     connection::Connection,
     elicitation::Delivery,
+    local::Shared,
     pacing::Allowance,
     requests::{self, Requests, SessionKey},
     result::{self, Replay},
@@ -262,10 +263,15 @@ impl Request {
             (WaitPolicy::Tool, true) => Some(REPORTED_SUBMIT_WAIT_MS),
             (WaitPolicy::Tool | WaitPolicy::Plan, false) => Some(SUBMIT_WAIT_MS),
         };
+        let (client_key, environment) = self
+            .share()
+            .await?
+            .map(|it| (it.key, it.environment))
+            .unzip();
         let mut body = json!({
             "workspaceId": self.api.workspace, "text": intent.text, "channelKey": contracts::operations::intent::MCP_CHANNEL,
             "mode": intent.mode, "join": join, "waitMs": wait_ms,
-            "requestId": self.request_id(), "localClientKey": self.client_key().await?,
+            "requestId": self.request_id(), "localClientKey": client_key, "localEnvironment": environment,
         });
         if let Value::Object(fields) = &mut body {
             fields.retain(|_, value| !value.is_null());
@@ -338,12 +344,12 @@ impl Request {
         })
     }
 
-    async fn client_key(&self) -> Result<Option<Fingerprint>, ErrorData> {
+    async fn share(&self) -> Result<Option<Shared>, ErrorData> {
         let Some(connection) = &self.connection else {
             return Ok(None);
         };
-        let key = connection.client_key(&self.context).await;
-        key.map_err(|it| {
+        let shared = connection.share(&self.context).await;
+        shared.map_err(|it| {
             ErrorData::internal_error(format!("nothing was run: {}", it.chain()), None)
         })
     }

@@ -7,10 +7,7 @@ use std::{
 };
 
 use client::{api::Api, failure::Failure, feed::Feed};
-use contracts::{
-    ids::{Fingerprint, SkillKey},
-    registry::OperationName,
-};
+use contracts::{ids::SkillKey, registry::OperationName};
 use rmcp::{
     RoleServer,
     model::{CallToolRequestParams, InputRequiredResult},
@@ -18,7 +15,7 @@ use rmcp::{
 };
 use serde_json::{Value, json};
 
-use crate::local::{ClientRoots, LocalPlane};
+use crate::local::{ClientRoots, LocalPlane, Shared};
 
 /// The feed of events that change the set of offered actions.
 pub const LIST_CHANGES: &str = "/v1/events?type=skill.installed,skill.disabled,policy.activated";
@@ -59,11 +56,11 @@ impl Connection {
         }
     }
 
-    /// Returns the secret with which a call gets this client's environment and roots, if a tool needs them.
-    pub(crate) async fn client_key(
+    /// Shares this client's environment and roots with a call, if a tool needs them.
+    pub(crate) async fn share(
         &self,
         context: &RequestContext<RoleServer>,
-    ) -> Result<Option<Fingerprint>, Failure> {
+    ) -> Result<Option<Shared>, Failure> {
         match self.local.as_ref().filter(|it| it.inherits()) {
             Some(local) => local.share(self.roots.get(context).await).map(Some),
             None => Ok(None),

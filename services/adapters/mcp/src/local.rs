@@ -21,6 +21,14 @@ const QUESTION: &str = "control-plane/roots";
 
 pub type Task<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
 
+/// What a call says about the client that makes it.
+pub struct Shared {
+    /// The secret that selects the client's environment and roots.
+    pub key: Fingerprint,
+    /// Equal for clients that give a server the same variables and folders.
+    pub environment: Fingerprint,
+}
+
 pub trait LocalPlane: Send + Sync {
     /// Starts a stopped control plane, if that is allowed.
     fn start(&self) -> Task<'_, ()>;
@@ -28,8 +36,8 @@ pub trait LocalPlane: Send + Sync {
     /// Returns whether a tool takes its environment and roots from its client.
     fn inherits(&self) -> bool;
 
-    /// Makes this process's environment and these roots available to such tools. Returns the secret that selects them.
-    fn share(&self, roots: Vec<Root>) -> Result<Fingerprint, Failure>;
+    /// Makes this process's environment and these roots available to such tools.
+    fn share(&self, roots: Vec<Root>) -> Result<Shared, Failure>;
 
     /// Returns the name that a tool's own server reports to its clients.
     fn announced_name(&self, skill: &SkillKey) -> Option<String>;

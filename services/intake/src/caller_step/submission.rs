@@ -119,6 +119,7 @@ impl CallRequest {
                 epoch: None,
                 request_id: None,
                 local_client: None,
+                local_environment: None,
                 cloud_event: None,
                 confirmation: input.confirmation.clone(),
                 schedule: None,

@@ -140,6 +140,7 @@ impl Request {
             epoch: None,
             request_id: None,
             local_client: None,
+            local_environment: None,
             cloud_event: None,
         })
     }

@@ -196,16 +196,15 @@ impl GlobalArgs {
     /// Returns the context for a directory that has no control plane of its own.
     fn implied_file(&self) -> Option<PathBuf> {
         let has_started = |file: &PathBuf| file.with_file_name("").is_dir();
-        self.selected_file()
+        let store = self.context_store().ok();
+        let login = store.as_ref().and_then(|it| Some(it.file(&it.selected()?)));
+        login
             .or_else(|| enclosing_project_context().filter(has_started))
+            .or_else(|| Self::enrolled_file(&store?))
     }
 
-    fn selected_file(&self) -> Option<PathBuf> {
-        let store = self.context_store().ok()?;
-        if let Some(name) = store.selected() {
-            return Some(store.file(&name));
-        }
-        // A developer who has enrolled needs no login. Under `up`, the enrollment is a link into the data directory.
+    /// A developer who has enrolled needs no login. Under `up`, the enrollment is a link into the data directory.
+    fn enrolled_file(store: &ContextStore) -> Option<PathBuf> {
         let enrollment = store.enrollment();
         match enrollment.read_link() {
             Ok(file) => file

@@ -2863,6 +2863,8 @@ export interface IntentSubmitInput {
    * mcp` has one. It is not compared with that of an identical request.
    */
   localClientKey?: string;
+  /** Identifies that client's variables and folders. A request never joins one that has another value. */
+  localEnvironment?: string;
   /**
    * The message that the intent comes from. One sender's messages in a thread share a task, which this opens if
    * necessary. Requires the `task.open` grant and an idempotency key.

@@ -1,12 +1,13 @@
 """An MCP server without dependencies. It appends the name of each called tool to the file in `CALLS`.
 
-In its working directory, the file `ARGUMENT.broken` makes it crash, `ARGUMENT.upgraded` adds a hint to its tools, and
-`ARGUMENT.changed` changes their descriptions.
+In its working directory, the file `ARGUMENT.broken` makes it crash, `ARGUMENT.silent` delays its start,
+`ARGUMENT.upgraded` adds a hint to its tools, and `ARGUMENT.changed` changes their descriptions.
 """
 
 import json
 import os
 import sys
+import time
 from pathlib import Path
 from typing import Any
 
@@ -37,7 +38,7 @@ def call(name: str) -> str:
     with Path(os.environ["CALLS"]).open("a") as calls:
         print(name, file=calls)
     if name == "surroundings":
-        found = {"environment": dict(os.environ), "roots": roots(), "pid": os.getpid()}
+        found = {"environment": dict(os.environ), "roots": roots(), "pid": os.getpid(), "directory": str(Path.cwd())}
         # An agent shortens or reformats a long result.
         Path(os.environ["CALLS"]).with_suffix(".json").write_text(json.dumps(found))
         return f"the profile is {os.environ.get('AWS_PROFILE')}"
@@ -62,6 +63,8 @@ def respond(method: str, params: Any) -> dict[str, Any]:
 
 if Path(f"{NAME}.broken").exists():
     sys.exit("ImportError: no module named tablelib")
+while Path(f"{NAME}.silent").exists():
+    time.sleep(0.1)
 for line in sys.stdin:
     request = json.loads(line)
     if "id" in request and "method" in request:

@@ -26,6 +26,7 @@ pub fn submission(actor: Actor, text: &str) -> Submission {
         epoch: None,
         request_id: None,
         local_client: None,
+        local_environment: None,
         cloud_event: None,
         confirmation: None,
         schedule: None,

@@ -19,7 +19,9 @@ use auth::{
 };
 use bridge::file::Root;
 use client::secrets::{random_secret, write_private};
-use contracts::{canonical::Digest, ids::Fingerprint, requester::local_client_id};
+use contracts::{
+    canonical::Digest, facts::facts_digest, ids::Fingerprint, requester::local_client_id,
+};
 use host::clock::{Ambient as _, System};
 use project::tools::inheritance::LocalClient;
 
@@ -77,6 +79,14 @@ impl Clients {
             self.seal().ok()?.open(Purpose::LocalClient, &text)
         };
         open().ok_or_else(|| EXPIRED.to_owned())
+    }
+
+    /// Identifies this process's values. It includes the key, so that a reader of the log cannot guess a variable.
+    pub fn environment_id(&self, roots: Vec<Root>) -> anyhow::Result<Fingerprint> {
+        let key = fs::read_to_string(&self.key)
+            .with_context(|| format!("cannot read `{}`", self.key.display()))?;
+        let own = LocalClient::of_parent(roots);
+        Ok(Fingerprint::of(facts_digest(&(key, own.without_session()))))
     }
 
     pub fn has_exited(&self, id: &Fingerprint) -> bool {
@@ -143,10 +153,7 @@ impl OwnClient {
                 Some(earlier) if earlier.roots == roots => earlier.lock,
                 earlier => {
                     let lock = earlier.map_or_else(|| register(clients, &id), |it| Ok(it.lock))?;
-                    let own = LocalClient {
-                        roots: roots.clone(),
-                        ..LocalClient::of_process()
-                    };
+                    let own = LocalClient::of_parent(roots.clone());
                     let sealed =
                         clients
                             .seal()?

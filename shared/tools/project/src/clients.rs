@@ -217,6 +217,9 @@ impl<'a> Adoption<'a> {
         root: &Path,
     ) -> Result<SkillKey, String> {
         let launch = Launch::of(server, &configuration.path)?;
+        if server.is_user_wide && launch.has_relative_path() {
+            return Err("its folder depends on the project that the client is in: make it absolute, or move the entry to this project's own file".to_owned());
+        }
         let derived =
             bridge::proposal::derive_key(&server.name).map_err(|error| error.to_string())?;
         let known = existing.iter().chain(&self.tools);
@@ -225,6 +228,9 @@ impl<'a> Adoption<'a> {
         for (key, tool) in known {
             let candidate = Candidate::of(&launch, key, root)?;
             if candidate.difference(tool, &self.secrets, root).is_none() {
+                if existing.contains_key(key) {
+                    require_inheritance(key, tool, server)?;
+                }
                 let key = key.clone();
                 let is_missing = |it: &(PathBuf, String)| !root.join(&it.0).exists();
                 self.add_secrets(&key, candidate.secrets.into_iter().filter(is_missing));
@@ -280,6 +286,19 @@ pub fn inheritance(server: &Server) -> Inherit {
         return Inherit::Only(passed_variables(server));
     }
     Inherit::default()
+}
+
+/// Without some of its variables, a server can silently use its default account.
+fn require_inheritance(key: &SkillKey, tool: &Tool, server: &Server) -> Result<(), String> {
+    let mut needed = tool.inherit.clone();
+    needed.extend(inheritance(server));
+    if tool.inherit.is_off() || needed == tool.inherit {
+        return Ok(());
+    }
+    Err(format!(
+        "the tool `{key}` inherits fewer variables than this client passes: set its `inherit` to `{}`, and run `controlplane init`",
+        serde_json::json!(needed)
+    ))
 }
 
 impl Candidate {
@@ -407,7 +426,7 @@ pub fn describe<'a>(items: impl IntoIterator<Item = &'a Item<'a>>, site: Site<'_
             ),
             Outcome::Unsupported(cause) => cause.clone(),
             Outcome::Moved(project) => format!(
-                "it has no tools, because `{}` no longer exists: run `controlplane init` where that project is now",
+                "it has no tools, because `{}` no longer exists: run `controlplane init` where that project is now or, if you deleted it, `controlplane init --undo` outside any project",
                 project.display()
             ),
             Outcome::IgnoredVariables => {

@@ -16,6 +16,7 @@ const HIDDEN: &str = "[secret]";
 /// It is also a valid address, so that a whole `url` can be a variable.
 const PLACEHOLDER: &str = "https://unset.invalid";
 const TOKEN_BYTES_MIN: usize = 20;
+const SECRET_BYTES_MIN: usize = 6;
 
 /// The last words in the name of a variable or header that mark its value as a password, or as another secret.
 pub(crate) const PASSWORD_WORDS: [&str; 7] = [
@@ -43,7 +44,7 @@ pub fn is_secret(name: &str, value: &str) -> bool {
     let lowercase = name.to_lowercase();
     let last_word = lowercase.rsplit(['_', '-']).next().unwrap_or_default();
     // A short value is a switch, and a path only says where the secret is.
-    let may_be_secret = value.len() >= 6 && !value.starts_with(['/', '.']);
+    let may_be_secret = value.len() >= SECRET_BYTES_MIN && !value.starts_with(['/', '.']);
     (may_be_secret && (SECRET_WORDS.contains(&last_word) || PASSWORD_WORDS.contains(&last_word)))
         || masking::is_credential(name, value)
 }
@@ -218,7 +219,12 @@ pub fn embedded_secrets(mut text: &str, scope: Scope<'_>) -> Vec<HeldSecret> {
             let is_file = reference.name.starts_with("file:");
             // A file can also contain a setting, such as an address, which masking would corrupt.
             let name = reference.name.rsplit(['/', '.']).next().unwrap_or_default();
-            if is_secret(name, &value) || (is_file && secrets::contains_secret("", &value)) {
+            // `init` names the file after the option, such as `-p`.
+            let is_password = value.len() >= SECRET_BYTES_MIN
+                && secrets::contains_secret(&format!("-{name}"), &value);
+            if is_secret(name, &value)
+                || (is_file && (is_password || secrets::contains_secret("", &value)))
+            {
                 found.extend(secrets::inside(&value));
                 found.push(value);
             }

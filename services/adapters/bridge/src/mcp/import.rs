@@ -30,7 +30,7 @@ const ERROR_PREFIXES: [&str; 2] = ["Error: ", "Database error: "];
 
 /// The default timeout for one call. A direct call is limited only by its client's timeout, which is at most five
 /// minutes in common frameworks.
-const CALL_TIMEOUT_MS_DEFAULT: u64 = 5 * 60 * 1000;
+pub const CALL_TIMEOUT_MS_DEFAULT: u64 = 5 * 60 * 1000;
 
 /// The maximum number of resource URIs that a manifest records for routing a URI to its server.
 const PREFIXES_MAX: usize = 100;

@@ -427,8 +427,8 @@ impl Session {
             Kind::Process(..) => PROCESS_STARTS.acquire().await.ok(),
             Kind::Http(_) => None,
         };
-        let opened = McpConnection::open(&self.endpoint).await;
-        self.health.record(&self.endpoint, &opened);
+        let opening = McpConnection::open(&self.endpoint);
+        let opened = self.health.observe(&self.endpoint, opening).await;
         let connection = opened.inspect_err(|error| {
             tracing::warn!(server = %self.endpoint, %error, "cannot reach the MCP server");
         })?;

@@ -69,9 +69,12 @@ impl Server {
             let mut changes = health.subscribe();
             let mut pause = RECONNECT_MIN;
             loop {
-                let _ = changes.wait_for(Option::is_some).await.is_ok();
+                let _ = changes
+                    .wait_for(|it| it.as_ref().is_some_and(|it| !it.is_starting))
+                    .await
+                    .is_ok();
                 sleep(pause).await;
-                if let Some(outage) = health.outage() {
+                if let Some(outage) = health.outage().filter(|it| !it.is_starting) {
                     Self::probe(servers, outage.endpoint).await;
                 }
                 pause = health

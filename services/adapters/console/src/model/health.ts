@@ -23,6 +23,20 @@ const PROBLEMS: Partial<Record<string, string>> = {
   changed: 'has changed',
 };
 
+export interface ServerState {
+  problem: string;
+  /** Whether none of its tools can be called. */
+  isDown: boolean;
+}
+
+/** Returns the state of a project's tool, if it needs a person on every runner that reports it. */
+export function serverState(health: Health | undefined, name: string): ServerState | undefined {
+  const reports = (health?.runners ?? []).flatMap(({ tools }) => tools[name] ?? []);
+  const [first] = reports;
+  if (!first || !reports.every(({ state }) => PROBLEMS[state])) return undefined;
+  return { problem: `${PROBLEMS[first.state]}: ${first.reason}`, isDown: first.state !== 'changed' };
+}
+
 export function reportedProblems({ replicas = [], runners = [] }: Health): string[] {
   const problems = new Set<string>();
   const parts = [

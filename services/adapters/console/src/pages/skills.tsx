@@ -1,7 +1,7 @@
 import { useMemo, useState } from 'preact/hooks';
 import { address, may } from '../api/client';
 import { type Connection, listConnections } from '../api/connections';
-import { allPages } from '../api/invoke';
+import { allPages, invoke } from '../api/invoke';
 import { activePolicy } from '../api/policy';
 import { managedBy } from '../model/managed';
 import { isBuiltIn } from '../model/setup';
@@ -9,6 +9,7 @@ import { PageHeader } from '../parts/page-header';
 import { WhoCan } from '../parts/who-can';
 import '../styles/skills.css';
 import type { ActionSummary, SkillSummary, UntrustedSkill } from '../api/types';
+import { type ServerState, serverState } from '../model/health';
 import { sentenceCase } from '../model/labels';
 import { type Manifest, parseManifest } from '../model/manifest';
 import { entriesNaming } from '../model/rules';
@@ -54,6 +55,9 @@ export function Skills() {
     };
   });
   const { value: connections } = useLoad(`connections ${change?.message}`, listConnections);
+  const { value: health } = useLoad(`health ${change?.position}`, async (signal) =>
+    may('health.read') ? invoke('health.get', {}, signal) : undefined,
+  );
   const managed = managedBy(value?.bundle);
   const upload = (text: string) => {
     const uploaded = parseManifest(text);
@@ -134,6 +138,7 @@ export function Skills() {
       {untrusted(key).map((skill) => (
         <TrustWarning key={`${skill.version} ${skill.isShared}`} skill={skill} />
       ))}
+      <ServerProblem name={key} state={serverState(health, key)} />
       <ul>
         {actions.map((action) => (
           <li key={action.uses} class={chosen === action.uses ? 'open' : undefined} data-row>
@@ -147,7 +152,7 @@ export function Skills() {
               </span>
               <Effect effect={action.effect} />
               <Risk tier={action.risk} isShort />
-              <Availability isDenied={isDenied(action)} isServed={action.isServed} />
+              <Availability isDenied={isDenied(action)} action={action} server={serverState(health, key)} />
             </a>
             {chosen === action.uses && (
               <div class="schemas">
@@ -248,10 +253,26 @@ export function Skills() {
   );
 }
 
-function Availability({ isDenied, isServed }: { isDenied: boolean; isServed: ActionSummary['isServed'] }) {
+interface AvailabilityProps {
+  isDenied: boolean;
+  action: ActionSummary;
+  server: ServerState | undefined;
+}
+
+function Availability({ isDenied, action, server }: AvailabilityProps) {
   if (isDenied) return <span class="served served-not">denied</span>;
-  if (isServed === false) return <span class="served served-not">offline</span>;
-  return <span class="served">{isServed && 'available'}</span>;
+  if (action.isToolChanged) return <span class="served served-not">changed</span>;
+  if (action.isServed === false || server?.isDown) return <span class="served served-not">offline</span>;
+  return <span class="served">{action.isServed && 'available'}</span>;
+}
+
+function ServerProblem({ name, state }: { name: string; state: ServerState | undefined }) {
+  if (!state) return null;
+  return (
+    <p class="note note-failed">
+      <Message text={`\`${name}\` ${state.problem}`} />
+    </p>
+  );
 }
 
 function TrustWarning({ skill }: { skill: UntrustedSkill }) {

@@ -70,6 +70,9 @@ payload! {
         /// Identifies the local MCP client that made the call. It is a digest, so that a reader cannot act as that client.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         local_client: Option<crate::ids::Fingerprint>,
+        /// Equal for local clients that give a server the same variables and folders.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        local_environment: Option<crate::ids::Fingerprint>,
         /// The event that the intent was published as.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         #[schemars(extend("x-pii" = true))]

@@ -79,6 +79,8 @@ message! {
         /// The secret of a local MCP client, whose environment and roots apply to tools with `inherit`. Only `controlplane
         /// mcp` has one. It is not compared with that of an identical request.
         local_client_key: crate::ids::Fingerprint,
+        /// Identifies that client's variables and folders. A request never joins one that has another value.
+        local_environment: crate::ids::Fingerprint,
         /// How long to wait for the execution to finish, so that the response contains its `result`. The wait ends
         /// early if the execution needs an approver, a worker or other outside input. The server does not wait if
         /// it is busy, or if the caller cannot read the execution.

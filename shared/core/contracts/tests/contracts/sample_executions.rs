@@ -24,6 +24,7 @@ pub fn requests(event: EventName) -> Value {
             "epoch": AT,
             "requestId": FINGERPRINT,
             "localClient": FINGERPRINT,
+            "localEnvironment": FINGERPRINT,
             "actorId": "ada@example.org",
             "channelKey": "chat",
             "cloudEvent": { "source": "/shop", "id": "order-4711" },

@@ -48,6 +48,7 @@ pub use self::{
     batches::drop_failed_items,
     caller::{
         JOIN_WINDOW_MS, is_joinable, overlapped_call, repeated_call, repetition_id, report_caller,
+        unjoined_call,
     },
     calls::{
         CLAIM_MS, CallProgress, Resumption, call_progress, caller_step, claim, is_interrupted,

@@ -203,6 +203,7 @@ pub fn submission(
         epoch: None,
         request_id: None,
         local_client: None,
+        local_environment: None,
         cloud_event: None,
         confirmation: None,
         schedule: Some(Occurrence {

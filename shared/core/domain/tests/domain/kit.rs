@@ -106,6 +106,7 @@ pub fn submission(draft: Option<Value>) -> Submission {
         epoch: None,
         request_id: None,
         local_client: None,
+        local_environment: None,
         cloud_event: None,
         confirmation: None,
         schedule: None,

@@ -148,6 +148,7 @@ pub fn intent(text: &str) -> IntentReceived {
         epoch: None,
         request_id: None,
         local_client: None,
+        local_environment: None,
         cloud_event: None,
         confirmation: None,
         schedule: None,

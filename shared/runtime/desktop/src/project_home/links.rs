@@ -24,15 +24,29 @@ const SECRETS: &str = "secrets";
 
 const NAMES: [&str; 2] = [DATA_DIRECTORY, PRIVATE_DIRECTORY];
 
-/// Creates the missing links of the project in `root`. If that fails, the command that needs them reports their absence.
+/// Creates the missing links of the project in `root`, and removes those that were copied from another project. If that
+/// fails, the command that needs them reports their absence.
 pub fn restore(root: &Path, directories: &Directories) {
+    let Ok(root) = root.canonicalize() else {
+        return;
+    };
     let is_complete = NAMES.iter().all(|it| root.join(it).exists());
-    if !is_complete
-        && let Ok(root) = root.canonicalize()
-        && let Ok(home) = ProjectHome::find(&root, Some(directories))
-    {
+    if original_home(&root).is_some() {
+        let _ = ProjectHome::claim(&root, Some(directories));
+    } else if !is_complete && let Ok(home) = ProjectHome::find(&root, Some(directories)) {
         let _ = home.link();
     }
+}
+
+/// Returns the home that the links in `root` lead into, if it belongs to another project that still exists.
+fn original_home(root: &Path) -> Option<PathBuf> {
+    let own = Record::of(root).ok()?;
+    let is_original = |owner: &Record| {
+        !owner.is_same_directory(&own)
+            && Record::of(&owner.path).is_ok_and(|it| it.is_same_directory(owner))
+    };
+    let mut linked = NAMES.iter().filter_map(|it| home_behind(&root.join(it)));
+    linked.find(|it| is_original(&it.1)).map(|it| it.0)
 }
 
 /// Returns the project that keeps this data directory in its home.
@@ -49,11 +63,7 @@ impl ProjectHome {
         let linked = NAMES.iter().find_map(|it| home_behind(&root.join(it)));
         let foreign = linked.filter(|it| !it.1.is_same_directory(&home.record));
         match foreign.filter(|_home| directories.is_some()) {
-            Some((other, owner))
-                if Record::of(&owner.path).is_ok_and(|it| it.is_same_directory(&owner)) =>
-            {
-                home.separate_from(&other)?;
-            }
+            Some((other, _)) if original_home(root).is_some() => home.separate_from(&other)?,
             Some((other, _)) => home.directory = other,
             None if NAMES.iter().all(|it| !root.join(it).exists()) && !home.keeps_files() => {
                 let main = crate::git::in_main_checkout(root)

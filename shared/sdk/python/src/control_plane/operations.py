@@ -2779,6 +2779,8 @@ class IntentSubmitInput(TypedDict):
     # The secret of a local MCP client, whose environment and roots apply to tools with `inherit`. Only `controlplane
     # mcp` has one. It is not compared with that of an identical request.
     localClientKey: NotRequired[str]
+    # Identifies that client's variables and folders. A request never joins one that has another value.
+    localEnvironment: NotRequired[str]
     # The message that the intent comes from. One sender's messages in a thread share a task, which this opens if
     # necessary. Requires the `task.open` grant and an idempotency key.
     message: NotRequired[MessageInput]

@@ -1,6 +1,9 @@
 //! `status`: whether the control plane is running, and what needs attention.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    path::PathBuf,
+};
 
 use client::{api::Api, calls, failure::Failure};
 use contracts::{
@@ -61,6 +64,9 @@ struct Report {
     /// The servers that this user's MCP clients use without the control plane.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     ungoverned: Vec<String>,
+    /// Present if the current directory belongs to another project than the one that is reported.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    other_project: Option<PathBuf>,
     /// Absent if they are unknown, or the caller may not read them.
     runners: Option<Vec<RunnerStatus>>,
     /// The services, channels and destinations that do not work.
@@ -151,6 +157,7 @@ pub async fn run(global: &GlobalArgs) -> Result<(), Failure> {
             .as_ref()
             .map(|it| ungoverned_servers(&it.status.file, global))
             .unwrap_or_default(),
+        other_project: other_project(saved.as_ref(), global),
         project: saved.map(|it| it.current(&data, bundle)),
         lacks_policy,
         has_incomplete_edit: bundle.is_some_and(|it| it.pending.is_some()),
@@ -190,6 +197,17 @@ pub async fn run(global: &GlobalArgs) -> Result<(), Failure> {
         .screen
         .print_result(&report, || report.render(session.screen));
     Ok(())
+}
+
+/// In a copy or a worktree that has not been started, commands reach the control plane that the hook uses.
+fn other_project(saved: Option<&Saved>, global: &GlobalArgs) -> Option<PathBuf> {
+    let root = client::context::enclosing_project().unwrap_or_else(|| ".".into());
+    let own = local::up::project::absolute(&root.join(project::FILE_NAME));
+    let is_other = own.is_file() && saved.is_none_or(|it| it.status.file != own);
+    let is_implied = !global.has_explicit_context()
+        && !global.is_logged_in()
+        && !root.join(client::context::DATA_DIRECTORY).exists();
+    (is_other && is_implied).then_some(own)
 }
 
 fn count_tools(actions: &[ActionSummary]) -> BTreeMap<SkillKey, Tools> {
@@ -254,6 +272,13 @@ impl Report {
             "running",
             &format!("{}, workspace {}", self.url, self.workspace),
         )];
+        if let Some(file) = &self.other_project {
+            let text = format!(
+                "this is the control plane of your hook, and not of {}: to start that, run `controlplane up`",
+                file.display()
+            );
+            lines.push(screen.waiting(&screen.labeled("warning", &text)));
+        }
         if let Some(project) = &self.project {
             let state = match project.state {
                 State::Applied => "is applied",
@@ -427,6 +452,12 @@ impl Report {
                         .iter()
                         .map(|it| format!("  {}", render_brief(it))),
                 );
+                let more = pending.total.saturating_sub(LISTED_MAX.into());
+                if more > 0 {
+                    lines.push(format!(
+                        "  and {more} newer ones, which `controlplane approve` lists"
+                    ));
+                }
             }
         }
         lines

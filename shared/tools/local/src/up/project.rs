@@ -123,8 +123,11 @@ impl Startup {
             let has_own_destinations = args.notices.as_ref().is_some_and(|it| !it.is_off());
             if let Err(failure) = Prepared::new(&project, &new_workspace(), has_own_destinations) {
                 // A schedule or a channel may need a tool that was set aside.
-                for line in unavailable::describe(&project) {
-                    screen.note("warning", &line);
+                for line in unavailable::describe(&project)
+                    .iter()
+                    .flat_map(|it| it.lines())
+                {
+                    screen.note("warning", line);
                 }
                 return Err(failure);
             }
@@ -144,10 +147,13 @@ impl Startup {
     }
 }
 
-/// Includes the secrets that are missing, because they keep the file from being applied.
+/// Includes the secrets and directories that are missing, because they keep the file from being applied.
 fn watched_paths(project: &Project) -> Vec<PathBuf> {
     let mut paths = notifications::files(project);
     paths.extend(project.tool_secret_files());
+    for folders in project.entries().map(|it| it.paths()) {
+        paths.extend(folders.directories.into_iter().chain(folders.base));
+    }
     paths.retain(|it| !it.exists());
     paths.extend(project.referenced_paths());
     paths
@@ -444,6 +450,7 @@ impl<'a> Reloader<'a> {
         self.apply(project, &workspace, &prepared).await?;
         Applied::save(data, project, planned, None)?;
         branches.save(version, data)?;
+        status::save_text(data, &project.source)?;
         relocation::finish(self.directory)?;
         // A lock file that another program has just replaced is not overwritten.
         if !self.watch.has_changed() && project.write_lock()? {

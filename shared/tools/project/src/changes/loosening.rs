@@ -92,6 +92,8 @@ pub(super) fn looser_calls(
             };
             let when = if row.when.is_empty() {
                 String::new()
+            } else if row.when.starts_with("for example") {
+                format!(", {}", row.when)
             } else {
                 format!(", if {}", row.when)
             };

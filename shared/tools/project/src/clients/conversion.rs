@@ -18,6 +18,9 @@ use crate::{
     variables::{Reference, has_reference, is_secret},
 };
 
+/// The length up to which a password of lowercase letters is probably a default, such as `postgres`.
+const WORD_BYTES_MAX: usize = 12;
+
 pub(crate) struct Converter<'a> {
     pub key: &'a SkillKey,
     pub root: &'a Path,
@@ -188,6 +191,12 @@ impl Converter<'_> {
             self.key,
             file.display()
         ));
+        if value.len() <= WORD_BYTES_MAX && value.chars().all(|it| it.is_ascii_lowercase()) {
+            self.notes.push(format!(
+                "that value looks like an ordinary word, which results of `{}` may now hide: if it is no secret, write it in the project file",
+                self.key
+            ));
+        }
         let reference = format!("${{file:{}}}", file.display());
         self.secrets.insert(file, value.to_owned());
         reference

@@ -32,7 +32,7 @@ pub fn join_words(words: &[String]) -> String {
     words.iter().map(quote).collect::<Vec<_>>().join(" ")
 }
 
-fn roots_of(directory: &Path) -> Vec<Root> {
+pub(super) fn roots_of(directory: &Path) -> Vec<Root> {
     let root = Url::from_file_path(directory).map(|it| Root {
         uri: it.into(),
         name: None,

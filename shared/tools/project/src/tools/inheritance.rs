@@ -1,13 +1,17 @@
 //! What a server with `inherit` gets from the local MCP client that calls it.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    path::{Path, PathBuf},
+};
 
 use bridge::file::{McpServer, Root, Sessions, Setting};
+use contracts::pattern::matches_pattern;
 use outbound::proxy::Proxies;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use super::Entry;
+use super::{Entry, command::roots_of};
 use crate::{
     clients::secrets::contains_secret,
     source::Problem,
@@ -20,11 +24,44 @@ const OWN_PREFIX: &str = "CONTROL_PLANE_";
 /// The variables in which the clients in Node.js and in Rust or Python take further certificate authorities.
 const CA_VARIABLES: [&str; 2] = ["NODE_EXTRA_CA_CERTS", "SSL_CERT_FILE"];
 
+/// The variables that describe a shell, a terminal or a login, and so differ after a restart. A final `*` matches any ending.
+const SESSION_VARIABLES: [&str; 28] = [
+    "_",
+    "OLDPWD",
+    "SHLVL",
+    "COLUMNS",
+    "LINES",
+    "WINDOWID",
+    "STY",
+    "GPG_TTY",
+    "INVOCATION_ID",
+    "JOURNAL_STREAM",
+    "XAUTHORITY",
+    "SSH_*",
+    "TERM_*",
+    "TMUX*",
+    "ITERM_*",
+    "KITTY_*",
+    "WT_*",
+    "WSL_*",
+    "GNOME_*",
+    "KONSOLE_*",
+    "DBUS_*",
+    "XDG_SESSION_*",
+    "VSCODE_*",
+    "CURSOR_*",
+    "CLAUDE_*",
+    "CODEX_*",
+    "GEMINI_CLI*",
+    "COPILOT_*",
+];
+
 /// What a client would give a server that it started itself. It does not implement `Debug`, because it has secrets.
 #[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LocalClient {
     pub environment: BTreeMap<String, String>,
     pub roots: Vec<Root>,
+    pub directory: Option<PathBuf>,
 }
 
 impl LocalClient {
@@ -41,7 +78,27 @@ impl LocalClient {
                 .filter(|it| !it.0.starts_with(OWN_PREFIX))
                 .collect(),
             roots: Vec::new(),
+            directory: None,
         }
+    }
+
+    /// Returns the values of the client that has started this process.
+    pub fn of_parent(roots: Vec<Root>) -> Self {
+        Self {
+            roots,
+            directory: std::env::current_dir().ok(),
+            ..Self::of_process()
+        }
+    }
+
+    /// Returns what stays the same when the client is started again.
+    #[must_use]
+    pub fn without_session(mut self) -> Self {
+        let is_of_session =
+            |name: &str| SESSION_VARIABLES.iter().any(|it| matches_pattern(it, name));
+        self.environment
+            .retain(|name, value| !is_of_session(name) || variables::is_secret(name, value));
+        self
     }
 }
 
@@ -82,6 +139,15 @@ impl Withheld {
                 .for_each(|(name, it)| self.add_field(name, it)),
             Value::Null | Value::Bool(_) | Value::Number(_) => {}
         }
+    }
+
+    /// Returns the client's variables that only the entries which name them receive.
+    pub fn secrets<'a>(&self, client: &'a LocalClient) -> Vec<&'a str> {
+        let variables = client.environment.iter();
+        variables
+            .filter(|it| self.is_secret(it.0, it.1))
+            .map(|it| it.0.as_str())
+            .collect()
     }
 
     fn fields<'a>(&'a self, variable: &'a str) -> impl Iterator<Item = &'a str> {
@@ -141,6 +207,12 @@ impl Entry<'_> {
                     let value = Setting::Text(value.clone());
                     process.environment.entry(name.clone()).or_insert(value);
                 }
+                if let Some(directory) = client.directory.as_ref().filter(|it| self.runs_in(it)) {
+                    process.directory = Some(directory.clone());
+                    if !process.roots.is_empty() {
+                        process.roots = roots_of(directory);
+                    }
+                }
                 // Rules resolve that server's relative paths against the folders in its command.
                 if !client.roots.is_empty() && !self.is_filesystem_server() {
                     process.roots.clone_from(&client.roots);
@@ -156,6 +228,18 @@ impl Entry<'_> {
             }
         }
         Ok(server)
+    }
+
+    /// Returns whether the server follows its client to a directory, as a user-wide one does in another project.
+    fn runs_in(&self, directory: &Path) -> bool {
+        let words = self.words().unwrap_or_default();
+        let is_project_file =
+            |word: &String| Path::new(word).is_relative() && self.root.join(word).is_file();
+        !directory.starts_with(self.root)
+            && directory.is_dir()
+            && self.tool.directory.is_none()
+            && !self.is_filesystem_server()
+            && !words.iter().any(is_project_file)
     }
 
     fn inherited<'a>(

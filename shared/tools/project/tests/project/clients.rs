@@ -144,7 +144,9 @@ fn entries_keep_their_names_and_the_clients_settings() {
           files:
             command: npx -y files './my data'
             envFile: ./.env
+            inherit: true
           search:
+            inherit: true
             url: https://example.com/mcp
             headers:
               Authorization: Bearer ${API_KEY}
@@ -153,6 +155,7 @@ fn entries_keep_their_names_and_the_clients_settings() {
             env:
               PORT: '80'
               REGION: ${REGION}
+            inherit: true
     "#]]
     .assert_eq(&tools);
     assert_eq!(secrets, ["0123456789abcdef"]);
@@ -167,7 +170,7 @@ fn entries_keep_their_names_and_the_clients_settings() {
           "inputs": [{ "type": "promptString", "id": "api-key", "password": true }],
           "servers": {
             "Files": { "type": "stdio", "command": "controlplane", "args": ["--context", "${workspaceFolder}/.control-plane/context.json", "mcp", "--skill", "files"] },
-            "search": { "type": "stdio", "command": "controlplane", "args": ["--context", "${workspaceFolder}/.control-plane/context.json", "mcp", "--skill", "search"] },
+            "search": { "type": "stdio", "command": "controlplane", "args": ["--context", "${workspaceFolder}/.control-plane/context.json", "mcp", "--skill", "search"], "env": {"API_KEY":"${input:api-key}"} },
             /* Not in use. */
             "old": { "disabled": true, "url": "https://example.com/sse" },
             "tracker": {
@@ -192,8 +195,10 @@ fn codex_keeps_its_layout_and_a_later_restriction() {
             command: shop
             env:
               MODE: test
-              REGION: ${REGION}
+            inherit:
+            - REGION
           wiki:
+            inherit: true
             url: https://example.com/mcp
             headers:
               Authorization: Bearer ${WIKI_TOKEN}
@@ -207,12 +212,14 @@ fn codex_keeps_its_layout_and_a_later_restriction() {
         # The shop.
         [mcp_servers.shop]
         command = "controlplane"
+        env_vars = ["REGION"]
         disabled_tools = ["refund"]
         args = ["--context", ".control-plane/context.json", "mcp", "--skill", "shop"]
 
         [mcp_servers.wiki]
         command = "controlplane"
         args = ["--context", ".control-plane/context.json", "mcp", "--skill", "wiki"]
+        env_vars = ["WIKI_TOKEN"]
 
         [features]
         hooks = true
@@ -228,8 +235,8 @@ fn codex_keeps_its_layout_and_a_later_restriction() {
         # The shop.
         [mcp_servers.shop]
         command = "shop"
-        disabled_tools = ["refund", "pay"]
         env_vars = ["REGION"]
+        disabled_tools = ["refund", "pay"]
         env = { MODE = "test" }
 
         [mcp_servers.wiki]
@@ -356,6 +363,54 @@ fn the_users_servers_are_taken_over_only_by_a_project_without_its_own() {
         .project
         .write(".cursor/mcp.json", server("shared").to_string());
     assert_eq!(names(), ["own", "shared"]);
+}
+
+#[test]
+fn a_user_wide_server_that_depends_on_the_current_project_stays_in_its_client() {
+    let machine = Machine::new();
+    let servers = json!({
+        "git": { "command": "git-server", "args": ["--repository", "."] },
+        "index": { "command": "index", "env": { "ROOT": "${workspaceFolder}" } },
+        "notes": { "command": "notes", "args": ["./notes"], "cwd": "/srv" },
+    });
+    machine.home.write(".cursor/mcp.json", listing(&servers));
+    let (tools, _, others) = machine.convert(&Tools::new());
+    assert!(tools.contains("notes:"), "{tools}");
+    assert!(
+        others.starts_with("`git`, `index` in ~/.cursor/mcp.json: its folder depends"),
+        "{others}"
+    );
+}
+
+#[test]
+fn a_client_is_not_pointed_at_a_tool_that_would_lose_its_variables() {
+    let machine = Machine::new();
+    machine.project.write(
+        ".codex/config.toml",
+        "[mcp_servers.shop]\ncommand = \"shop\"\n",
+    );
+    let existing = machine.redirect();
+    machine.project.write(
+        ".mcp.json",
+        listing(&json!({ "shop": { "command": "shop" } })),
+    );
+    let (_, _, others) = machine.convert(&existing);
+    assert!(others.contains("set its `inherit` to `true`"), "{others}");
+}
+
+#[test]
+fn the_users_servers_are_restored_after_their_project_was_deleted() {
+    let mut machine = Machine::new();
+    let original = listing(&json!({ "shop": { "command": "shop" } }));
+    machine.home.write(".cursor/mcp.json", &original);
+    machine.redirect();
+    machine.project = Files::new();
+    let found = Found::at(machine.site());
+    let configuration = &found.configurations[0];
+    let entries = originals::orphaned(configuration, machine.site());
+    let restored = entries[0].restore(configuration, configuration.text(), &Tools::new());
+    let parse = |text: &str| serde_json::from_str::<Value>(text).unwrap();
+    assert_eq!(parse(&restored.unwrap()), parse(&original));
 }
 
 #[test]

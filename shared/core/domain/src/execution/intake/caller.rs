@@ -116,6 +116,24 @@ pub fn repeated_call(known: &ExecutionState) -> Option<RepeatedCall> {
     })
 }
 
+/// Returns what a request repeats if only its environment keeps it from joining this execution. That difference may be
+/// irrelevant to the tool, so a person decides whether the call can take effect twice.
+pub fn unjoined_call(known: &ExecutionState) -> Option<RepeatedCall> {
+    let steps = || known.steps().into_iter().flatten().map(|it| it.1);
+    let outcome = if !known.is_finished() {
+        Some(RepeatedOutcome::Pending)
+    } else if steps().any(|it| it.output().is_some()) {
+        Some(RepeatedOutcome::TookEffect)
+    } else {
+        steps()
+            .any(Step::may_have_taken_effect)
+            .then_some(RepeatedOutcome::Unknown)
+    };
+    outcome
+        .map(|it| RepeatedCall::new(known.id, it))
+        .or_else(|| repeated_call(known))
+}
+
 /// Records whether the requester is waiting, has disconnected or has collected the result. A report that changes
 /// nothing or no longer applies appends no event and is not an error, because the execution may finish or be
 /// retried concurrently.

@@ -23,7 +23,7 @@ use serde_json::{Map, Value};
 use uuid::Uuid;
 
 use super::rejection::{Decision, Rejection};
-use crate::execution::state::Execution;
+use crate::execution::state::{Execution, ExecutionState};
 
 /// A parsed intent submission.
 #[derive(Debug, Clone, PartialEq, Serialize)]
@@ -54,6 +54,9 @@ pub struct Submission {
     /// Not part of any digest, so that a client that has restarted does not repeat its call.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub local_client: Option<Fingerprint>,
+    /// Not part of any digest, so that a rejection or a payment is remembered in every environment.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub local_environment: Option<Fingerprint>,
     /// Not part of any digest, because the execution's ID is derived from it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub cloud_event: Option<CloudEventKey>,
@@ -75,6 +78,7 @@ impl Submission {
             epoch: event.epoch,
             request_id: event.request_id.clone(),
             local_client: event.local_client.clone(),
+            local_environment: event.local_environment.clone(),
             cloud_event: event.cloud_event.clone(),
             confirmation: event.confirmation.clone(),
             schedule: event.schedule.clone(),
@@ -85,6 +89,11 @@ impl Submission {
     /// actor's grants are excluded because they may change between a request and its retry.
     pub fn digest(&self) -> Digest {
         self.digest_with(&self.text)
+    }
+
+    /// In another environment, the same call can reach another account or folder.
+    pub fn has_environment_of(&self, known: &ExecutionState) -> bool {
+        self.local_environment == known.intent.local_environment
     }
 
     /// Returns the digest used to recognize identical requests, which share one execution. If there is a draft, the
@@ -207,6 +216,7 @@ pub fn submit(
                 epoch: submission.epoch,
                 request_id: submission.request_id.clone(),
                 local_client: submission.local_client.clone(),
+                local_environment: submission.local_environment.clone(),
                 cloud_event: submission.cloud_event.clone(),
                 confirmation: submission.confirmation.clone(),
                 schedule: submission.schedule.clone(),
@@ -217,6 +227,7 @@ pub fn submit(
         // A duplicate request returns the same execution, but not to a later principal with the same name.
         Execution::Valid(known)
             if known.intent.request_digest == digest
+                && submission.has_environment_of(known)
                 && known.requester().name_since == submission.actor.name_since =>
         {
             Ok(Vec::new())

@@ -170,6 +170,7 @@ fn original(world: &World) -> Submission {
         epoch: None,
         request_id: None,
         local_client: None,
+        local_environment: None,
         cloud_event: None,
         confirmation: intent.confirmation,
         schedule: intent.schedule,

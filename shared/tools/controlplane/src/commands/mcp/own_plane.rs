@@ -7,15 +7,12 @@ use client::{
     api::{Api, ApiTransport},
     failure::Failure,
 };
-use contracts::{
-    ids::{Fingerprint, SkillKey},
-    registry::Role,
-};
+use contracts::{ids::SkillKey, registry::Role};
 use local::{
     local_clients::{Clients, OwnClient},
     up::{background::START_TIMEOUT, project::unavailable},
 };
-use mcp::local::{LocalPlane, Task};
+use mcp::local::{LocalPlane, Shared, Task};
 use ops::doctor::runners;
 use terminal::session::GlobalArgs;
 
@@ -68,8 +65,12 @@ impl LocalPlane for OwnPlane {
         Clients::of(&self.data()).are_needed()
     }
 
-    fn share(&self, roots: Vec<Root>) -> Result<Fingerprint, Failure> {
-        Ok(self.client.share(&Clients::of(&self.data()), roots)?)
+    fn share(&self, roots: Vec<Root>) -> Result<Shared, Failure> {
+        let clients = Clients::of(&self.data());
+        Ok(Shared {
+            environment: clients.environment_id(roots.clone())?,
+            key: self.client.share(&clients, roots)?,
+        })
     }
 
     fn announced_name(&self, skill: &SkillKey) -> Option<String> {

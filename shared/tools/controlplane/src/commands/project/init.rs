@@ -7,6 +7,7 @@ mod undo;
 use std::{collections::BTreeSet, env, ffi::OsString, path::PathBuf};
 
 use anyhow::Context as _;
+use bridge::mcp::import::CALL_TIMEOUT_MS_DEFAULT;
 use client::failure::Failure;
 use desktop::{
     configuration::{Configuration, Site},
@@ -18,6 +19,7 @@ use project::{
     clients::{self, Adoption, Found, Item, Tools, originals, shown},
     loaded::Project,
     source::Source,
+    tools::inheritance::{LocalClient, Withheld},
 };
 use serde_json::json;
 use terminal::{
@@ -101,6 +103,7 @@ impl Init<'_> {
     fn merge(&self, found: &Found) -> Result<(), Failure> {
         let file = &self.args.project.file;
         let root = self.site.root;
+        self.restore_file(found)?;
         let source = file.exists().then(|| Source::read(file)).transpose()?;
         let existing = match &source {
             Some(source) => source.parse()?.0.tools,
@@ -150,6 +153,33 @@ impl Init<'_> {
                 (true, true) => "\nNo client's file was changed.".to_owned(),
             }
         });
+        Ok(())
+    }
+
+    /// A new file would lack the tools that the clients already use, and their rules.
+    fn restore_file(&self, found: &Found) -> Result<(), Failure> {
+        let file = &self.args.project.file;
+        let is_used = found.configurations.iter().any(|configuration| {
+            let entries = originals::redirected(configuration, &self.home, self.site);
+            entries
+                .iter()
+                .any(|it| it.tool.is_some() && it.backup.is_some())
+        });
+        if file.exists() || !is_used {
+            return Ok(());
+        }
+        let data = self.site.root.join(client::context::DATA_DIRECTORY);
+        let Some(text) = local::up::project::status::last_text(&data) else {
+            return Err(Failure::Unsuccessful(format!(
+                "`{}` is missing, but your clients use its tools: restore it, or run `controlplane init --undo` first",
+                file.display()
+            )));
+        };
+        super::create(file, text)?;
+        self.screen.note(
+            "restored",
+            &format!("{}, as it was last applied", file.display()),
+        );
         Ok(())
     }
 
@@ -232,6 +262,19 @@ impl Init<'_> {
                 self.screen.note("note", &text);
             }
         }
+        let tools = existing.values().chain(adoption.tools.values());
+        if tools
+            .filter(|it| it.command.is_some() && !it.inherit.is_off())
+            .count()
+            > 1
+        {
+            for name in Withheld::of(&adoption.tools).secrets(&LocalClient::of_process()) {
+                let text = format!(
+                    "only the tools that refer to `{name}` now receive it: if another needs it, add `{name}: ${{{name}}}` to its `env`"
+                );
+                self.screen.note("note", &text);
+            }
+        }
     }
 
     fn has_consent(&self, configuration: &Configuration, entries: &[&Item<'_>]) -> bool {
@@ -287,6 +330,18 @@ impl Init<'_> {
         for item in entries {
             if let Some(tool) = item.tool().filter(|it| it.as_str() != item.server.name) {
                 let text = format!("in rules, `{}` is named `{tool}`", item.server.name);
+                self.screen.note("note", &text);
+            }
+            if let Some(ms) = item
+                .server
+                .call_timeout_ms()
+                .filter(|it| *it > CALL_TIMEOUT_MS_DEFAULT)
+            {
+                let text = format!(
+                    "calls to `{}` now end after {} seconds: for a slower tool, set `timeoutMs: {ms}` in its `overrides`",
+                    item.server.name,
+                    CALL_TIMEOUT_MS_DEFAULT / 1000
+                );
                 self.screen.note("note", &text);
             }
             for field in item.server.unknown_fields() {

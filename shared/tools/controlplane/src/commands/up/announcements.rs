@@ -23,7 +23,7 @@ use terminal::{browser, session::GlobalArgs};
 use tokio::{
     process::Command,
     task::JoinSet,
-    time::{Instant, sleep},
+    time::{Instant, sleep, sleep_until},
 };
 
 use crate::output::approval::render_brief;
@@ -35,7 +35,7 @@ const STEPS_MAX: u32 = 50;
 
 const RETRY_AFTER: Duration = Duration::from_secs(5);
 
-/// The minimum time between two desktop notifications, so that a burst of calls causes only one.
+/// The minimum time between two desktop notifications, so that a burst of calls causes at most two.
 const NOTIFICATION_INTERVAL: Duration = Duration::from_secs(10);
 
 const TITLE: &str = "A call is waiting for approval";
@@ -45,9 +45,12 @@ struct Announcer<'a> {
     global: &'a GlobalArgs,
     /// False if a script has started the control plane.
     has_desktop: bool,
+    /// Whether nobody sees the output of `up`, which has its own request to confirm an edit.
+    is_in_background: bool,
+    /// The time of the newest notification, which may still be to come.
     notified_at: Option<Instant>,
-    /// Has only the newest notification, whose process waits for a click.
-    notification: JoinSet<()>,
+    /// The two newest notifications, whose processes wait for a click.
+    notifications: [JoinSet<()>; 2],
 }
 
 pub async fn run(context: &Context, global: &GlobalArgs, is_in_background: bool) -> Infallible {
@@ -55,8 +58,9 @@ pub async fn run(context: &Context, global: &GlobalArgs, is_in_background: bool)
         context,
         global,
         has_desktop: is_in_background || (io::stdout().is_terminal() && !global.screen().is_json()),
+        is_in_background,
         notified_at: None,
-        notification: JoinSet::new(),
+        notifications: Default::default(),
     };
     let mut has_warned = false;
     loop {
@@ -80,16 +84,10 @@ impl Announcer<'_> {
         while let Some(event) = feed.next().await? {
             let input = json!({ "all": true, "executionId": event.string_field("executionId"), "limit": STEPS_MAX });
             let waiting: ListOutput = api.call(OperationName::ApprovalList, &input).await?;
-            // `up` shows its own request to confirm an edit.
-            let is_edit = |it: &ApprovalSummary| {
-                it.step_id.as_str() == "edit"
-                    && it
-                        .uses
-                        .as_ref()
-                        .is_some_and(|it| is_reserved(it.key.as_str()))
-            };
+            let announces_edits = self.is_in_background;
             let is_new = |it: &&ApprovalSummary| {
-                event.string_field("stepId") == Some(it.step_id.as_str()) && !is_edit(it)
+                event.string_field("stepId") == Some(it.step_id.as_str())
+                    && (announces_edits || !is_edit(it))
             };
             for item in waiting.items.iter().filter(is_new) {
                 // Several steps of one plan can start to wait together.
@@ -111,19 +109,37 @@ impl Announcer<'_> {
             "waiting",
             &format!("{call}: run `controlplane approve`, or open {link}"),
         );
-        let is_due = self
-            .notified_at
-            .is_none_or(|it| it.elapsed() >= NOTIFICATION_INTERVAL);
-        if is_due && self.has_desktop {
-            self.notified_at = Some(Instant::now());
-            self.notification = JoinSet::new();
-            // Other users can see a process's arguments, and a locked screen shows the text, so it has no inputs.
-            let tool = item.uses.as_ref().zip(item.action.as_ref());
-            let tool = tool.map(|(skill, action)| format!("{}/{action}", skill.key));
-            self.notification
-                .spawn(notify(tool.unwrap_or_default(), self.context.clone(), page));
+        let now = Instant::now();
+        if !self.has_desktop || self.notified_at.is_some_and(|it| it > now) {
+            return;
         }
+        let due = self
+            .notified_at
+            .map_or(now, |it| now.max(it + NOTIFICATION_INTERVAL));
+        self.notified_at = Some(due);
+        // Other users can see a process's arguments, and a locked screen shows the text, so it has no inputs.
+        let tool = match item.uses.as_ref().zip(item.action.as_ref()) {
+            _ if is_edit(item) => "An edit of the project file".to_owned(),
+            Some((skill, action)) => format!("{}/{action}", skill.key),
+            None => String::new(),
+        };
+        let context = self.context.clone();
+        let mut notification = JoinSet::new();
+        notification.spawn(async move {
+            sleep_until(due).await;
+            notify(tool, context, page).await;
+        });
+        self.notifications.swap(0, 1);
+        self.notifications[1] = notification;
     }
+}
+
+fn is_edit(item: &ApprovalSummary) -> bool {
+    let is_built_in = item
+        .uses
+        .as_ref()
+        .is_some_and(|it| is_reserved(it.key.as_str()));
+    is_built_in && item.step_id.as_str() == "edit"
 }
 
 /// Without a desktop, the line in the terminal remains.

@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use anyhow::Context as _;
-use client::secrets::{read_json, write_private_json};
+use client::secrets::{read_json, write_private, write_private_json};
 use contracts::{bundle::Bundle, canonical::Digest};
 use project::{restrictions::IN_EFFECT, source::Source};
 use serde::{Deserialize, Serialize};
@@ -13,6 +13,9 @@ use crate::up::directory::Directory;
 
 /// The file's path in the data directory.
 const FILE: &str = "run/project.json";
+
+/// A copy of the project file, which `git clean` deletes if it is not committed.
+const COPY: &str = "run/project.yaml";
 
 const WITHDRAWN: &str = "its restrictions no longer apply, because another version has been applied since: update this copy, and save it";
 
@@ -96,6 +99,16 @@ impl Status {
         write_private_json(&directory.root().join(FILE), &saved)
             .context("cannot save the project's status")
     }
+}
+
+pub(super) fn save_text(data: &Path, source: &Source) -> anyhow::Result<()> {
+    write_private(&data.join(COPY), source.text().as_bytes())
+        .context("cannot copy the project file")
+}
+
+/// Returns the project file as it was last applied.
+pub fn last_text(data: &Path) -> Option<String> {
+    std::fs::read_to_string(data.join(COPY)).ok()
 }
 
 pub(super) fn clear(directory: &Directory) {
