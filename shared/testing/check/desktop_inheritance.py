@@ -170,11 +170,11 @@ class Inheritance(Developer):
             agent.ask("surroundings")
             requests = self.until(partial(waiting, count), "each client's own call to wait")
         agents["staging"].process.kill()
-        for request in requests:
-            self.run("controlplane", "approve", request["executionId"], "--yes")
         # A client that has restarted in another terminal still gets the result of its call.
         agents["staging"] = self.client("shop", AWS_PROFILE="staging", TERM_SESSION_ID="2")
         agents["staging"].ask("surroundings")
+        for request in requests:
+            self.run("controlplane", "approve", request["executionId"], "--yes")
         for profile, agent in agents.items():
             text = agent.answer()["text"]
             expect(f"the profile is {profile}" in text, "a client has received another's result", text)

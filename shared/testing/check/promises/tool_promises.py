@@ -35,8 +35,8 @@ def unaffected_by_other_tools(table: Table) -> None:
         table.check(Case("ann", "data/drafts", "autonomous"))
         early = [it.path for it in others if it.server == "annex" and it.path in site.record.read_text()]
         expect(not early, "the slow server was not slow", str(early))
+        site.run("controlplane", "execution", "cancel", "--yes", "--owner", "flo")
     (site.root / "cellar.broken").unlink()
-    site.run("controlplane", "execution", "cancel", "--yes", "--owner", "flo")
 
 
 def submit(table: Table, request: Request) -> None:
