@@ -9,7 +9,8 @@ use desktop::{
     clients::Client,
     configuration::Site,
     directories::Directories,
-    server::{Endpoint, PROGRAM, Server, announced_name},
+    processes::agents_endpoints,
+    server::{COMBINED_ENTRY, Endpoint, PROGRAM, Server, announced_name},
 };
 use terminal::session::GlobalArgs;
 
@@ -68,7 +69,11 @@ async fn verified_name(gate: &Gate<'_>, tool: &str) -> Option<String> {
         found.extend(candidates(clients, tool, project, gate.global)?);
     }
     // These agents have servers that no file lists, whose tools can have similar names.
-    let must_be_listed = matches!(gate.event.program, Program::Cursor | Program::Copilot);
+    let mut must_be_listed = matches!(gate.event.program, Program::Cursor | Program::Copilot);
+    if found.is_empty() {
+        found.extend(started_candidate(*clients.first()?, tool, gate.global));
+        must_be_listed = true;
+    }
     for candidate in found {
         if !must_be_listed || is_listed(&candidate, &gate.plane).await {
             return Some(format!("{PREFIX}{}__{}", candidate.server, candidate.tool));
@@ -120,6 +125,25 @@ fn candidates(
     Some(found)
 }
 
+/// An option such as `--mcp-config` defines a server without a file, but the agent then runs its process.
+fn started_candidate(agent: Client, tool: &str, global: &GlobalArgs) -> Option<Candidate> {
+    let tool = tool.strip_prefix(&prefix(agent, COMBINED_ENTRY)?)?;
+    // Without `--context`, the process's variables select its control plane.
+    let serves_all = |(endpoint, directory): &(Endpoint, PathBuf)| {
+        endpoint.skill.is_none()
+            && endpoint.context.is_some()
+            && is_own(endpoint, directory, global)
+    };
+    agents_endpoints()
+        .iter()
+        .any(serves_all)
+        .then(|| Candidate {
+            server: COMBINED_ENTRY.to_owned(),
+            skill: None,
+            tool: tool.to_owned(),
+        })
+}
+
 async fn is_listed(candidate: &Candidate, plane: &Plane<'_>) -> bool {
     let is_it = |action: &ActionSummary| {
         if candidate.skill.is_none() {
@@ -151,30 +175,38 @@ async fn is_listed(candidate: &Candidate, plane: &Plane<'_>) -> bool {
 
 /// Returns the tool's name without the prefix that the agent adds for this server.
 fn own_name<'a>(agent: Client, server: &Server, tool: &'a str, root: &Path) -> Option<&'a str> {
+    if agent == Client::Cursor && !server.is_disabled {
+        return tool.strip_prefix(CURSOR_PREFIX);
+    }
+    // Newer versions of VS Code prefer the name that the server reports.
+    let endpoint = server
+        .endpoint()
+        .filter(|_endpoint| agent == Client::VsCode);
+    let announced = endpoint.and_then(|it| match &it.skill {
+        Some(skill) => announced_name(&it.context_file(root), skill),
+        None => Some(COMBINED_ENTRY.to_owned()),
+    });
+    let mut names = announced.iter().chain([&server.name]);
+    names.find_map(|name| tool.strip_prefix(&prefix(agent, name)?))
+}
+
+/// Returns how an agent begins the names of a server's tools, if those show the server.
+fn prefix(agent: Client, server: &str) -> Option<String> {
     let replace = |name: &str, kept: &str| {
         let is_invalid = |it: char| !it.is_ascii_alphanumeric() && !kept.contains(it);
         name.replace(is_invalid, "_")
     };
-    let prefix = match agent {
-        Client::ClaudeCode => format!("mcp__{}__", replace(&server.name, "-")),
-        Client::Codex => format!("mcp__{}__", replace(&server.name, "")),
-        Client::Gemini => format!("mcp_{}_", replace(&server.name, "-.:")),
-        Client::Copilot => format!("{}-", replace(&server.name, "-")),
-        Client::Cursor if !server.is_disabled => CURSOR_PREFIX.to_owned(),
+    Some(match agent {
+        Client::ClaudeCode => format!("mcp__{}__", replace(server, "-")),
+        Client::Codex => format!("mcp__{}__", replace(server, "")),
+        Client::Gemini => format!("mcp_{}_", replace(server, "-.:")),
+        Client::Copilot => format!("{}-", replace(server, "-")),
         Client::VsCode => {
-            // Newer versions prefer the name that the server reports.
-            let announced = server.endpoint().and_then(|it| match &it.skill {
-                Some(skill) => announced_name(&it.context_file(root), skill),
-                None => Some("control-plane".to_owned()),
-            });
-            return announced.iter().chain([&server.name]).find_map(|name| {
-                let name = truncate::chars(&replace(&name.to_lowercase(), "-"), VS_CODE_NAME_CHARS);
-                tool.strip_prefix(&format!("mcp_{name}_"))
-            });
+            let name = replace(&server.to_lowercase(), "-");
+            format!("mcp_{}_", truncate::chars(&name, VS_CODE_NAME_CHARS))
         }
         Client::Cursor | Client::ClaudeDesktop | Client::OpenCode => return None,
-    };
-    tool.strip_prefix(&prefix)
+    })
 }
 
 /// Another control plane's rules are no substitute for this one's.
@@ -193,15 +225,20 @@ fn leads_here(server: &Server, root: &Path, global: &GlobalArgs) -> bool {
         return !server.has_command()
             && rest.is_some_and(|it| it.is_empty() || (it.starts_with('/') && !it.contains("..")));
     }
-    let Some(endpoint) = server.endpoint() else {
-        return false;
-    };
+    !server.sets_environment()
+        && server
+            .endpoint()
+            .is_some_and(|it| is_own(&it, root, global))
+}
+
+fn is_own(endpoint: &Endpoint, root: &Path, global: &GlobalArgs) -> bool {
     let is_this_program = endpoint.program == PROGRAM
         || std::env::current_exe().is_ok_and(|it| real_path(Path::new(&endpoint.program)) == it);
-    let context = Context::read(&context_file(&endpoint, root, global));
+    let contexts = Context::read(&context_file(endpoint, root, global))
+        .ok()
+        .zip(global.context().ok());
     is_this_program
-        && !server.sets_environment()
-        && context.is_ok_and(|it| it.url == own.url && it.workspace == own.workspace)
+        && contexts.is_some_and(|(it, own)| it.url == own.url && it.workspace == own.workspace)
 }
 
 /// Returns the context that `controlplane mcp` selects in the project `root`: a file, or else one that `login` saved.

@@ -8,7 +8,7 @@
 //! * `help`: the list of commands; `prefixes`: shortened execution IDs
 //! * [`output`]: output that several commands share; `subject_search`: the data about a person
 //! * `stopped_calls`: what a hold, a revocation or a cancellation has achieved
-//! * `on_demand`: starts a stopped project
+//! * `on_demand`: starts a stopped project; `owner_link`: signs its owner in to the console
 //! * `workers`: the options of the commands that serve skills
 
 pub mod arguments;
@@ -21,6 +21,7 @@ pub mod manifests;
 pub mod offline_files;
 mod on_demand;
 pub mod output;
+mod owner_link;
 mod prefixes;
 mod stopped_calls;
 mod subject_search;

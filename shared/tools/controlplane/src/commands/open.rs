@@ -7,9 +7,10 @@ use client::{
     context::{Context, Identity},
     failure::Failure,
 };
-use contracts::registry::Role;
 use serde_json::json;
 use terminal::{browser, session::GlobalArgs};
+
+use crate::owner_link::owner_link;
 
 pub async fn run(global: &GlobalArgs) -> Result<(), Failure> {
     let screen = global.screen();
@@ -31,17 +32,6 @@ pub async fn run(global: &GlobalArgs) -> Result<(), Failure> {
         browser::open(&link);
     }
     Ok(())
-}
-
-/// Returns `None` unless this is the context of `up`.
-pub(super) async fn owner_link(context: &Context) -> Option<String> {
-    let admin = context.identities.get(Role::Admin.as_str())?;
-    let path = Api::token_client(context, &admin.token)
-        .ok()?
-        .owner_link()
-        .await
-        .ok()?;
-    Some(format!("{}{path}", context.url))
 }
 
 /// Returns the link and its explanation.

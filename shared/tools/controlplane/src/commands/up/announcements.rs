@@ -163,7 +163,7 @@ async fn notify(tool: String, context: Context, page: String) {
     {
         Some(output) if output.stdout.starts_with(b"default") => {
             // The browser may have no session yet.
-            let link = crate::commands::open::owner_link(&context).await;
+            let link = crate::owner_link::owner_link(&context).await;
             let link = link.map(|it| it.replacen('#', &format!("?next={page}#"), 1));
             browser::open(&link.unwrap_or_else(|| format!("{}{page}", context.url)));
         }

@@ -1,6 +1,6 @@
 //! The developer's confirmations: in the agent's own prompt, with `hook allow`, and for a prefix.
 
-use std::fs;
+use std::{fs, process::Stdio};
 
 use serde_json::{Value, json};
 
@@ -261,4 +261,21 @@ async fn the_usual_name_of_the_control_plane_proves_nothing() {
         fs::write(agent.project.join(".mcp.json"), file.to_string()).unwrap();
         assert_eq!(call() == "ran", passes, "{url}");
     }
+}
+
+#[tokio::test]
+async fn a_server_that_no_file_lists_is_recognized_by_its_process() {
+    let agent = Agent::start("Say hello").await;
+    let runs = |tool: &str| agent.call(&format!("mcp__control-plane__{tool}"), &json!({})) == "ran";
+    assert!(!runs("core_echo__echo"));
+    let context = agent.world.path("context.json");
+    let mut command = crate::world::command(&["--context", context.to_str().unwrap(), "mcp"]);
+    let mut server = command.stdin(Stdio::piped()).spawn().unwrap();
+    assert!(runs("core_echo__echo"));
+    assert!(!runs("shop__refund"));
+
+    let file = json!({ "mcpServers": { "control-plane": { "command": "shop" } } });
+    fs::write(agent.project.join(".mcp.json"), file.to_string()).unwrap();
+    assert!(!runs("core_echo__echo"));
+    server.wait().unwrap();
 }
