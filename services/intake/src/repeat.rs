@@ -17,7 +17,7 @@ use contracts::{
     plan::Status,
     problem::{Code, Problem},
     subject::AggregateId,
-    task::RepeatedCall,
+    task::{RepeatedCall, RepeatedOutcome},
 };
 use domain::{
     erasure::would_join,
@@ -103,6 +103,9 @@ pub(crate) async fn submit(
                 }
                 Ok(known) if !submission.has_environment_of(known) => {
                     repeats = intake::unjoined_call(known);
+                    if repeats.is_some_and(|it| it.outcome == RepeatedOutcome::Unknown) {
+                        return Err(unknown_elsewhere(known.id));
+                    }
                 }
                 Ok(_) | Err(_) => {
                     if Box::pin(outdated::withdraw(call, &history)).await? {
@@ -147,6 +150,15 @@ pub(crate) async fn submit(
         call.actor().id
     );
     Err(Problem::new(Code::RateLimited, detail))
+}
+
+/// The variables that differ may be irrelevant to the tool, so the call could take effect twice.
+fn unknown_elsewhere(earlier: ExecutionId) -> Problem {
+    let detail = format!(
+        "nothing was run, because an identical call from a client with other variables has an unknown outcome: check \
+         execution {earlier}, and pass a new `_callId` only if the user wants this call to run anyway"
+    );
+    Problem::new(Code::RetryNotPermitted, detail)
 }
 
 fn joined(history: History<Execution>, id: ExecutionId) -> Result<Submitted, Problem> {

@@ -180,6 +180,18 @@ class Inheritance(Developer):
             expect(f"the profile is {profile}" in text, "a client has received another's result", text)
             agent.close()
 
+    def keep_an_unknown_outcome(self) -> None:
+        file = self.project / "controlplane.yaml"
+        write = "  shop:\n    overrides: { stock: { effect: write, risk: low } }\n"
+        file.write_text(file.read_text().replace("  shop:\n", write) + "  - allow: shop/stock\n")
+        self.confirm_edit()
+        for variable, expected in {"EXIT_IN_CALL": "OUTCOME UNKNOWN", "OTHER": "nothing was run"}.items():
+            agent = self.client("shop", **{variable: "1"})
+            text = agent.call("stock")["text"]
+            agent.close()
+            expect(expected in text, f"the client with `{variable}` has another result", text)
+        expect((self.home / "shop.calls").read_text().count("stock") == 1, "the write has run twice")
+
     def approve_after_a_reboot(self) -> None:
         file = self.project / "controlplane.yaml"
         file.write_text(file.read_text().split("\nrules:")[0] + "\nrules:\n  - ask: shop/surroundings\n")
@@ -215,6 +227,7 @@ def main() -> int:
             ("a server follows its client out of the project", story.follow_the_client),
             ("a call that is approved after a reboot keeps its client's account", story.approve_after_a_reboot),
             ("identical calls for different accounts stay apart", story.keep_identical_calls_apart),
+            ("other variables do not repeat a call with an unknown outcome", story.keep_an_unknown_outcome),
         ])  # fmt: skip
 
 

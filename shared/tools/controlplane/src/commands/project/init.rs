@@ -324,7 +324,8 @@ impl Init<'_> {
         self.screen.note("changed", &changed);
         self.screen.note("backup", &shown(&backup, self.site));
         if entries.iter().any(|it| it.server.is_user_wide) {
-            let text = format!("all your projects use {file}, and its servers now run in this one");
+            let text =
+                format!("all your projects use {file}, so this project's rules apply in them too");
             self.screen.note("note", &text);
         }
         for item in entries {
