@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """Checks that the real Claude Code, Codex, Gemini CLI and Copilot CLI see the same MCP server before `init`, after it,
-and after undoing it.
+and after `init --undo`.
 
 The agents are isolated as in `hook.py`. Exit code 0: the check passed; 1: it failed; 2: Node.js is missing; 77: this
 machine does not allow namespaces.

@@ -209,7 +209,7 @@ class Inheritance(Developer):
         agent = self.client("mail", MAIL_TOKEN=MAIL_TOKEN)
         expect(self.seen(agent, "mail")["environment"]["KEY"] == MAIL_TOKEN, "the server lacks the client's token")
         agent.close()
-        expect("`MAIL_TOKEN` is not set" in self.call("mail"), "a client without the token is not told so")
+        expect("`MAIL_TOKEN` is not set" in self.call("mail"), "the missing token is not reported")
         self.run("controlplane", "replay", "--all")
 
 

@@ -125,7 +125,7 @@ class Week(Developer):
 
     def change_a_description(self) -> None:
         (self.project / "notes.changed").touch()
-        expect("check --update" in self.call("notes"), "the agent is not told what to do")
+        expect("check --update" in self.call("notes"), "the agent receives no advice")
         self.until(lambda: self.state("notes")["state"] == "changed", "the server's change")
         update = ["controlplane", "check", "--update"]
         shown = subprocess.run(update, cwd=self.root, env=self.env, capture_output=True, text=True, check=True).stderr

@@ -8,7 +8,7 @@
 //! * `queue`: which calls run at the same time
 //! * `client`: responds to the server's requests; `routing`: finds the call that a message belongs to
 //! * `endpoint`: starts or connects to a server; `http_client`: handles credentials and lost sessions over HTTP
-//! * [`local_clients`]: a server that inherits from its caller's client; `roots`: the folders that it is told about
+//! * [`local_clients`]: a server that inherits from its caller's client; `roots`: the folders that it receives
 //! * `health`: whether the server can be reached; `supervision`: checks that, and compares its tools
 //! * [`digest`]: detects a tool that has changed
 //! * `outcome`: determines the outcome of the effect from the response or its absence

@@ -1,6 +1,6 @@
 //! Lets the owner of a local control plane choose in the console as whom they vote, as `--as` does in the terminal.
 //!
-//! The owner is whoever can read the context of `up`, which has everybody's token. Their link also gives the browser a key, with
+//! The owner is the user who can read the context of `up`, which has everybody's token. Their link also gives the browser a key, with
 //! which it can obtain the token of any approver in that file.
 
 use std::{path::PathBuf, time::Duration};

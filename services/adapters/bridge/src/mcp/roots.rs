@@ -1,4 +1,4 @@
-//! The folders that a session's server is told to work in.
+//! The folders in which a session's server should work.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 

@@ -117,7 +117,7 @@ pub fn repeated_call(known: &ExecutionState) -> Option<RepeatedCall> {
 }
 
 /// Returns what a request repeats if only its environment keeps it from joining this execution. That difference may be
-/// irrelevant to the tool, so a person decides whether the call can take effect twice.
+/// irrelevant to the tool, so the request must not run if the outcome is unknown.
 pub fn unjoined_call(known: &ExecutionState) -> Option<RepeatedCall> {
     let steps = || known.steps().into_iter().flatten().map(|it| it.1);
     let outcome = if !known.is_finished() {
