@@ -5,6 +5,7 @@
 //! is derived from its number. The latest one can therefore be found from the log alone, and every replica finds
 //! the same one.
 
+mod environment;
 mod outdated;
 
 use contracts::{
@@ -17,7 +18,7 @@ use contracts::{
     plan::Status,
     problem::{Code, Problem},
     subject::AggregateId,
-    task::{RepeatedCall, RepeatedOutcome},
+    task::RepeatedCall,
 };
 use domain::{
     erasure::would_join,
@@ -40,8 +41,8 @@ use crate::{
 /// request cannot join it.
 const ROUNDS_MAX: usize = 1000;
 
-/// How many of the latest identical requests are searched for a resumed call. Each one costs a read of the log.
-const RESUMED_SEARCH_MAX: usize = 100;
+/// How many of the latest identical requests are searched for the sender's own. Each one costs a read of the log.
+const SEARCH_MAX: usize = 100;
 
 /// Joins the execution of the latest identical request if allowed, and otherwise starts a new one. A `resumed`
 /// in-process call continues its own execution instead, if it has one.
@@ -76,36 +77,33 @@ pub(crate) async fn submit(
                 loaded => Some(loaded?),
             },
         };
+        let newest_first = |from: u64| (1..=from).rev().take(SEARCH_MAX).map(id).collect();
         // This follows the read above, so it cannot miss that another process has just run the same call.
-        if let Some(call_digest) = resumed {
-            let ids = (1..=latest)
-                .rev()
-                .take(RESUMED_SEARCH_MAX)
-                .map(id)
-                .collect();
-            if let Some(own) = find_resumed(call, ids, call_digest).await? {
-                return Ok(own);
+        if let Some(call_digest) = resumed
+            && let Some(own) = find_resumed(call, newest_first(latest), call_digest).await?
+        {
+            return Ok(own);
+        }
+        if latest > 1 && environment::is_other(history.as_ref(), submission) {
+            let search = environment::find_own(call, submission, join, newest_first(latest - 1));
+            if let Some((own, own_id)) = Box::pin(search).await? {
+                if Box::pin(outdated::withdraw(call, &own)).await? {
+                    continue;
+                }
+                return joined(own, own_id);
             }
         }
         if let Some(history) = history {
             // The outcome of a corrupt execution is unknown, so return an error instead of running the request
             // again.
             let state = intake::require_existing(history.state(), id(latest));
-            let now = call.intake.host.now();
-            // The execution may belong to a revoked principal with the same name.
-            let is_joinable = |state: &ExecutionState| {
-                call.actor().owns(state.requester()) && intake::is_joinable(state, join, now)
-            };
             match state {
-                Ok(known) if !is_joinable(known) => {
+                Ok(known) if !is_joinable(call, known, join) => {
                     let is_own = call.actor().owns(known.requester());
                     repeats = intake::repeated_call(known).filter(|_call| is_own);
                 }
                 Ok(known) if !submission.has_environment_of(known) => {
-                    repeats = intake::unjoined_call(known);
-                    if repeats.is_some_and(|it| it.outcome == RepeatedOutcome::Unknown) {
-                        return Err(unknown_elsewhere(known.id));
-                    }
+                    repeats = environment::repeated_elsewhere(known)?;
                 }
                 Ok(_) | Err(_) => {
                     if Box::pin(outdated::withdraw(call, &history)).await? {
@@ -152,13 +150,9 @@ pub(crate) async fn submit(
     Err(Problem::new(Code::RateLimited, detail))
 }
 
-/// The variables that differ may be irrelevant to the tool, so the call could take effect twice.
-fn unknown_elsewhere(earlier: ExecutionId) -> Problem {
-    let detail = format!(
-        "nothing was run, because an identical call from a client with other variables has an unknown outcome: check \
-         execution {earlier}, and pass a new `_callId` only if the user wants this call to run anyway"
-    );
-    Problem::new(Code::RetryNotPermitted, detail)
+/// The execution may belong to a revoked principal with the same name.
+fn is_joinable(call: &Call<'_>, known: &ExecutionState, join: Join) -> bool {
+    call.actor().owns(known.requester()) && intake::is_joinable(known, join, call.intake.host.now())
 }
 
 fn joined(history: History<Execution>, id: ExecutionId) -> Result<Submitted, Problem> {

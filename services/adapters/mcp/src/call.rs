@@ -145,6 +145,7 @@ impl Outcome {
                     error,
                     Some(
                         StepError::ToolUnreachable
+                            | StepError::ToolBrokeOff
                             | StepError::ToolUnauthorized
                             | StepError::CredentialsUnavailable
                     )
@@ -553,6 +554,11 @@ fn describe_rejection(rejection: &ApiRejection) -> String {
                  which continues an accepted call instead of running it twice. Cause: {cause} ({})",
                 rejection.code
             )
+        }
+        _ if rejection.code == Code::IdempotencyConflict.as_str() => {
+            "Nothing was run, because this `_callId` belongs to an earlier call with other arguments, or from a client with \
+             other variables. Pass a new one only if the user wants another call."
+                .to_owned()
         }
         _ => rejection.describe(),
     }
