@@ -1,5 +1,6 @@
 //! Applies the project file at the start and after each edit.
 //!
+//! * `startup`: the check before the start
 //! * [`pinning`]: lists the tools of new servers; [`sign_in`]: signs in to those that require it
 //! * [`prepared`]: everything that an edit needs, checked before anything changes
 //! * `confirmation`: asks a person before an edit loosens anything; `answer`: reads their answer in the terminal
@@ -19,6 +20,7 @@ pub mod prepared;
 pub(super) mod relocation;
 pub(super) mod schedules;
 pub mod sign_in;
+mod startup;
 pub mod status;
 pub mod unavailable;
 pub mod watch;
@@ -41,29 +43,29 @@ use contracts::{
 };
 use desktop::{configuration::Site, directories::Directories};
 use project::{
-    FILE_NAME,
     apply::Applier,
     changes::{self, Change, stranded},
     loaded::Project,
-    notifications,
     plan::Plan,
     restrictions,
     workspace::{Location, Workspace},
 };
 use terminal::{screen::Screen, session::GlobalArgs};
 
+pub use self::startup::Startup;
+pub(super) use self::startup::selected_file;
 use self::{
     applied::Applied,
     branches::{Branches, Version},
     confirmation::{Confirmations, Decision},
     host::LocalHost,
     prepared::Prepared,
+    startup::watched_paths,
     status::{State, Status},
     watch::Watch,
 };
 use super::{
-    Args, LocalControlPlane, directory::Directory, identities, runner::LocalRunner,
-    services::Notifier,
+    LocalControlPlane, directory::Directory, identities, runner::LocalRunner, services::Notifier,
 };
 use crate::{gateway_replica::Handle, local_clients::Clients};
 
@@ -93,74 +95,6 @@ impl<T: Into<Failure>> From<T> for Interruption {
     fn from(failure: T) -> Self {
         Self::Failed(failure.into())
     }
-}
-
-/// The project file of one run of `up`. It may be created later.
-pub struct Startup {
-    file: PathBuf,
-    consent: Consent,
-    /// The project as it was checked for a new control plane.
-    checked: Option<Project>,
-    /// The files as they were at that moment.
-    watch: Watch,
-}
-
-impl Startup {
-    /// Fails if the file of a new control plane is invalid. An existing one starts with the last valid version.
-    pub async fn check(args: &Args, screen: Screen) -> Result<Self, Failure> {
-        let file = selected_file(args);
-        let is_wanted = args.project.is_some() || file.exists();
-        let is_new = !args.data.join(client::context::CREDENTIALS).exists();
-        let mut checked = None;
-        let mut watch = Watch::new(&file);
-        watch.mark_seen();
-        if is_wanted && (is_new || !file.exists()) {
-            let mut project = Project::load(&file)?;
-            project.protect_secrets();
-            watch.set_referenced(watched_paths(&project));
-            unavailable::pin_available(&mut project, screen).await?;
-            watch.mark_lock_seen();
-            let has_own_destinations = args.notices.as_ref().is_some_and(|it| !it.is_off());
-            if let Err(failure) = Prepared::new(&project, &new_workspace(), has_own_destinations) {
-                // A schedule or a channel may need a tool that was set aside.
-                for line in unavailable::describe(&project)
-                    .iter()
-                    .flat_map(|it| it.lines())
-                {
-                    screen.note("warning", line);
-                }
-                return Err(failure);
-            }
-            checked = Some(project);
-        }
-        let consent = if is_new || args.yes {
-            Consent::Given
-        } else {
-            Consent::AskLater
-        };
-        Ok(Self {
-            file,
-            consent,
-            checked,
-            watch,
-        })
-    }
-}
-
-/// Includes the secrets and directories that are missing, because they keep the file from being applied.
-fn watched_paths(project: &Project) -> Vec<PathBuf> {
-    let mut paths = notifications::files(project);
-    paths.extend(project.tool_secret_files());
-    for folders in project.entries().map(|it| it.paths()) {
-        paths.extend(folders.directories.into_iter().chain(folders.base));
-    }
-    paths.retain(|it| !it.exists());
-    paths.extend(project.referenced_paths());
-    paths
-}
-
-pub(super) fn selected_file(args: &Args) -> PathBuf {
-    args.project.clone().unwrap_or_else(|| FILE_NAME.into())
 }
 
 /// Returns the workspace that `up` creates.
