@@ -19,6 +19,7 @@ from harness import expect
 from tools import WITHIN_S, Agent, options
 
 MAIL_TOKEN = "mail-2718281828"
+REVOKED_KEY = "key-1618033988"
 SHELL_SECRET = "shell-1414213562"
 
 
@@ -37,7 +38,8 @@ class Remote(BaseHTTPRequestHandler):
         unknown = {"error": {"code": -32601, "message": "unknown method"}}
         answer = {"result": results[request["method"]]} if request["method"] in results else unknown
         body = json.dumps({"jsonrpc": "2.0", "id": request.get("id"), **answer}).encode()
-        self.send_response_only(307 if self.path == "/mcp" else 200 if "id" in request else 202)
+        status = 307 if self.path == "/mcp" else 200 if "id" in request else 202
+        self.send_response_only(401 if self.headers["X-Key"] == REVOKED_KEY else status)
         for name, value in {
             "Location": "/mcp/",
             "Content-Type": "application/json",
@@ -66,7 +68,11 @@ class Inheritance(Developer):
         servers = json.loads(file.read_text())["mcpServers"]
         servers["mail"]["env"]["KEY"] = "${MAIL_TOKEN}"
         url = f"http://127.0.0.1:{remote.server_port}/mcp"
-        servers["remote"] = {"type": "http", "url": url, "headers": {"X-Tenant": "${TENANT}"}}
+        servers["remote"] = {
+            "type": "http",
+            "url": url,
+            "headers": {"X-Tenant": "${TENANT}", "X-Key": "key-2236067977"},
+        }
         file.write_text(json.dumps({"mcpServers": servers}))
         self.run("controlplane", "init", "--yes")
         self.env |= {"AWS_PROFILE": "of-up", "MAIL_TOKEN": "up-1732050807", "TENANT": "of-up"}
@@ -149,6 +155,17 @@ class Inheritance(Developer):
             expect(text == tenant, "the remote server has not received the client's header", text)
             agent.close()
 
+    def name_a_rejected_key(self) -> None:
+        file = self.project / ".control-plane-private/remote.X-Key"
+        key = file.read_text()
+        file.write_text(REVOKED_KEY)
+        agent = self.client("remote", TENANT="north")
+        agent.call("tenant")
+        agent.close()
+        self.until(lambda: file.name in self.run("controlplane", "status"), "`status` to name the key's file")
+        file.write_text(key)
+        self.reach_a_remote_server()
+
     def follow_the_client(self) -> None:
         context = str(self.project / ".control-plane/context.json")
         for folder, expected in {self.home: self.home, self.project / "src": self.project}.items():
@@ -169,10 +186,11 @@ class Inheritance(Developer):
         for count, agent in enumerate(agents.values(), 1):
             agent.ask("surroundings")
             requests = self.until(partial(waiting, count), "each client's own call to wait")
-        agents["staging"].process.kill()
-        # A client that has restarted in another terminal still gets the result of its call.
-        agents["staging"] = self.client("shop", AWS_PROFILE="staging", TERM_SESSION_ID="2")
-        agents["staging"].ask("surroundings")
+        for profile in list(agents):
+            agents[profile].process.kill()
+            # A client that has restarted in another terminal gets its own call, even if that is not the latest.
+            agents[profile] = self.client("shop", AWS_PROFILE=profile, TERM_SESSION_ID="2")
+            agents[profile].ask("surroundings")
         for request in requests:
             self.run("controlplane", "approve", request["executionId"], "--yes")
         for profile, agent in agents.items():
@@ -224,6 +242,7 @@ def main() -> int:
             ("a server gets its client's roots", story.pass_roots),
             ("a remote caller inherits nothing", story.refuse_remote_callers),
             ("a remote server is reached as a client would reach it", story.reach_a_remote_server),
+            ("a rejected key is named by its file", story.name_a_rejected_key),
             ("a server follows its client out of the project", story.follow_the_client),
             ("a call that is approved after a reboot keeps its client's account", story.approve_after_a_reboot),
             ("identical calls for different accounts stay apart", story.keep_identical_calls_apart),

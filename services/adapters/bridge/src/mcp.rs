@@ -332,9 +332,12 @@ impl Server {
             let has_output_schema = tool.is_some_and(|it| it.has_output_schema);
             let mut response =
                 outcome::classify_result(result, mcp_action, has_output_schema, endpoint);
-            if let Reply::Error(failure) = &response.reply {
-                session.health.record_call(endpoint, failure);
-            }
+            Box::pin(
+                session
+                    .health
+                    .record_call(endpoint, &connection, &response.reply),
+            )
+            .await;
             if is_stateful && usage == Use::Select {
                 session.state().select(call, &response.reply);
             }

@@ -85,6 +85,12 @@ impl Connection {
         self.source.rejection().map(|it| it.failure())
     }
 
+    /// Names the files and variables that its headers and query parameters are read from, if there are any.
+    pub fn secret_sources(&self) -> Option<String> {
+        let sources = self.source.secret_sources();
+        (!sources.is_empty()).then(|| sources.join(" or "))
+    }
+
     /// Returns the secrets to mask in all server responses.
     pub fn secrets(&self) -> &Secrets {
         &self.source.secrets

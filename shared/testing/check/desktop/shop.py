@@ -1,8 +1,8 @@
 """An MCP server without dependencies. It appends the name of each called tool to the file in `CALLS`.
 
 In its working directory, the file `ARGUMENT.broken` makes it crash, `ARGUMENT.silent` delays its start,
-`ARGUMENT.upgraded` adds a hint to its tools, and `ARGUMENT.changed` changes their descriptions. With the variable
-`EXIT_IN_CALL`, it exits instead of answering a call.
+`ARGUMENT.upgraded` adds a hint to its tools, and `ARGUMENT.changed` changes their descriptions. With
+`ARGUMENT.crashing` or the variable `EXIT_IN_CALL`, it exits instead of answering a call.
 """
 
 import json
@@ -38,8 +38,8 @@ def roots() -> list[str]:
 def call(name: str) -> str:
     with Path(os.environ["CALLS"]).open("a") as calls:
         print(name, file=calls)
-    if "EXIT_IN_CALL" in os.environ:
-        sys.exit(1)
+    if "EXIT_IN_CALL" in os.environ or Path(f"{NAME}.crashing").exists():
+        sys.exit("MemoryError: the table is too large")
     if name == "surroundings":
         found = {"environment": dict(os.environ), "roots": roots(), "pid": os.getpid(), "directory": str(Path.cwd())}
         # An agent shortens or reformats a long result.

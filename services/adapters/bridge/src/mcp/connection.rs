@@ -22,6 +22,7 @@ use rmcp::{
 use serde_json::json;
 use tokio::{
     sync::Mutex,
+    task::JoinHandle,
     time::{Instant, timeout},
 };
 use worker::Failure;
@@ -60,7 +61,11 @@ pub struct McpConnection {
     environment: Arc<Environment>,
     is_lost: Arc<AtomicBool>,
     has_session: Arc<AtomicBool>,
+    output: Output,
 }
+
+/// The task that returns a child's last error output once it has exited.
+type Output = Arc<Mutex<Option<JoinHandle<String>>>>;
 
 /// A tool as the server currently lists it.
 #[derive(Clone)]
@@ -84,6 +89,7 @@ impl McpConnection {
             ))
         })?;
         let has_session = Arc::new(AtomicBool::new(matches!(endpoint.kind, Kind::Process(..))));
+        let output = Output::default();
         let opened = timeout(endpoint.start_timeout, async {
             let is_lost = Arc::<AtomicBool>::default();
             let handshake = Handshake {
@@ -91,6 +97,7 @@ impl McpConnection {
                 environment: &environment,
                 is_lost: &is_lost,
                 has_session: &has_session,
+                output: &output,
             };
             let service = Box::pin(handshake.negotiate()).await?;
             // A cached tool list would hide a changed tool.
@@ -109,6 +116,7 @@ impl McpConnection {
             environment: Arc::new(environment),
             is_lost,
             has_session,
+            output,
         };
         if endpoint.client != McpClient::default() {
             connection.request_logs().await;
@@ -157,10 +165,20 @@ impl McpConnection {
         let is_rotated = endpoint
             .environment()
             .is_ok_and(|now| now != *self.environment);
-        !(is_rotated
-            || self.is_lost.load(Ordering::Relaxed)
+        !is_rotated && !self.has_ended()
+    }
+
+    /// Returns the last error output of a child that has stopped. Of several calls that it has interrupted, one gets it.
+    pub(super) async fn last_output(&self) -> Option<String> {
+        let output = self.output.lock().await.take_if(|_task| self.has_ended())?;
+        let output = timeout(OPTIONAL_TIMEOUT, output).await;
+        Some(output.ok().and_then(Result::ok).unwrap_or_default())
+    }
+
+    fn has_ended(&self) -> bool {
+        self.is_lost.load(Ordering::Relaxed)
             || self.service.is_closed()
-            || self.peer().is_transport_closed())
+            || self.peer().is_transport_closed()
     }
 
     /// Makes the next call open a new connection.
@@ -230,6 +248,7 @@ struct Handshake<'a> {
     environment: &'a Environment,
     is_lost: &'a Arc<AtomicBool>,
     has_session: &'a Arc<AtomicBool>,
+    output: &'a Output,
 }
 
 impl Handshake<'_> {
@@ -304,7 +323,10 @@ impl Handshake<'_> {
                             Ok(_) | Err(_) => Err(OpenError::Handshake(cause)),
                         }
                     }
-                    opened => opened,
+                    opened => {
+                        *self.output.lock().await = Some(output);
+                        opened
+                    }
                 }
             }
         }

@@ -7,9 +7,10 @@ use contracts::{
     step_error::StepError,
 };
 use tokio::{sync::watch, time::timeout};
-use worker::Failure;
+use worker::Reply;
 
 use super::{
+    connection::McpConnection,
     endpoint::{Endpoint, Kind},
     open_error::OpenError,
 };
@@ -29,8 +30,17 @@ pub struct Outage {
     pub status: ToolStatus,
     /// The one that has failed. With other variables, the server may work.
     pub endpoint: Endpoint,
-    /// Whether an attempt is still running, so that another one would start the server twice.
-    pub is_starting: bool,
+    pub phase: Phase,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Phase {
+    /// An attempt is still running, so another one would start the server twice.
+    Starting,
+    /// It is tried until it starts.
+    Down,
+    /// It starts, but has stopped during a call. Only an answered call shows that it works.
+    Crashed,
 }
 
 /// A start that is reported as slow. If it is abandoned, the server is tried again like any that has failed.
@@ -39,9 +49,8 @@ struct SlowStart<'a>(&'a Health);
 impl Drop for SlowStart<'_> {
     fn drop(&mut self) {
         self.0.0.send_if_modified(|outage| {
-            outage
-                .as_mut()
-                .is_some_and(|it| std::mem::take(&mut it.is_starting))
+            let starting = outage.as_mut().filter(|it| it.phase == Phase::Starting);
+            starting.map(|it| it.phase = Phase::Down).is_some()
         });
     }
 }
@@ -74,51 +83,72 @@ impl Health {
                 "it has not answered within {} seconds of its start. Unless it is still installing itself, run its command to see why",
                 SLOW_START.as_secs()
             );
-            self.0.send_replace(Some(Outage {
-                status: ToolStatus::because(ToolState::Failed, reason),
-                endpoint: endpoint.clone(),
-                is_starting: true,
-            }));
+            self.fail(
+                endpoint,
+                ToolStatus::because(ToolState::Failed, reason),
+                Phase::Starting,
+            );
             slow = Some(SlowStart(self));
             attempt.await
         };
         match &opened {
-            Ok(_) => self.recover(),
+            Ok(_) => self.recover(|it| it != Phase::Crashed),
             Err(OpenError::RateLimited(_)) => {}
-            Err(error) => self.fail(endpoint, status(endpoint, error)),
+            Err(error) => self.fail(endpoint, status(endpoint, error), Phase::Down),
         }
         drop(slow);
         opened
     }
 
-    /// Records a call that has failed on an open connection, if that concerns the whole server.
-    pub fn record_call(&self, endpoint: &Endpoint, failure: &Failure) {
-        let is_general = matches!(
-            StepError::parse(&failure.code),
+    /// Records what a call on an open connection shows about the whole server.
+    pub async fn record_call(
+        &self,
+        endpoint: &Endpoint,
+        connection: &McpConnection,
+        reply: &Reply,
+    ) {
+        let Reply::Error(failure) = reply else {
+            return self.recover(|it| it == Phase::Crashed);
+        };
+        let code = StepError::parse(&failure.code);
+        if matches!(
+            code,
             Some(
                 StepError::CredentialsUnavailable
                     | StepError::ToolUnauthorized
                     | StepError::ToolUnreachable
             )
-        );
-        if is_general {
+        ) {
+            let status = status(endpoint, &OpenError::Credentials(failure.clone()));
+            self.fail(endpoint, status, Phase::Down);
+        } else if code == Some(StepError::ToolBrokeOff)
+            && let Some(output) = connection.last_output().await
+        {
+            let mut reason =
+                "it stopped during its last call, and is started again for the next one".to_owned();
+            if !output.is_empty() {
+                reason = format!("{reason}. Its last output was:{}", end_of(&output));
+            }
             self.fail(
                 endpoint,
-                status(endpoint, &OpenError::Credentials(failure.clone())),
+                ToolStatus::because(ToolState::Failed, reason),
+                Phase::Crashed,
             );
+        } else if matches!(code, Some(StepError::ToolFailed | StepError::ToolRefused)) {
+            self.recover(|it| it == Phase::Crashed);
         }
     }
 
-    pub fn recover(&self) {
-        self.0.send_if_modified(|it| it.take().is_some());
+    fn recover(&self, is_over: impl Fn(Phase) -> bool) {
+        self.0
+            .send_if_modified(|outage| outage.take_if(|it| is_over(it.phase)).is_some());
     }
 
-    fn fail(&self, endpoint: &Endpoint, status: ToolStatus) {
-        let endpoint = endpoint.clone();
+    fn fail(&self, endpoint: &Endpoint, status: ToolStatus, phase: Phase) {
         self.0.send_replace(Some(Outage {
             status,
-            endpoint,
-            is_starting: false,
+            endpoint: endpoint.clone(),
+            phase,
         }));
     }
 }
@@ -133,14 +163,28 @@ pub fn status(endpoint: &Endpoint, error: &OpenError) -> ToolStatus {
         return ToolStatus::because(ToolState::NeedsSignIn, &failure.message);
     }
     let reason = if let OpenError::Exited { output, .. } = error {
-        let skipped = output.chars().count().saturating_sub(OUTPUT_CHARS_MAX);
-        let end: String = output.chars().skip(skipped).collect();
-        let ellipsis = if skipped > 0 { " …" } else { "" };
         format!(
-            "it exits when it is started. It is tried again until you have fixed this error:{ellipsis}{end}"
+            "it exits when it is started. It is tried again until you have fixed this error:{}",
+            end_of(output)
         )
+    } else if let (OpenError::Credentials(failure), Kind::Http(connection)) =
+        (error, &endpoint.kind)
+        && failure.code == StepError::ToolUnauthorized.as_str()
+        && let Some(sources) = connection.secret_sources()
+    {
+        format!("it rejects its credentials: correct {sources}")
     } else {
         error.to_string()
     };
     ToolStatus::because(ToolState::Failed, reason)
+}
+
+fn end_of(output: &str) -> String {
+    let skipped = output.chars().count().saturating_sub(OUTPUT_CHARS_MAX);
+    let end: String = output.chars().skip(skipped).collect();
+    if skipped > 0 {
+        format!(" …{end}")
+    } else {
+        end
+    }
 }

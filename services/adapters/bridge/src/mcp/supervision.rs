@@ -8,7 +8,13 @@ use contracts::{
 };
 use tokio::time::sleep;
 
-use super::{Server, connection::McpConnection, endpoint::Endpoint, health, is_signed};
+use super::{
+    Server,
+    connection::McpConnection,
+    endpoint::Endpoint,
+    health::{self, Phase},
+    is_signed,
+};
 
 /// The reconnect delay, which doubles after each attempt.
 const RECONNECT_MIN: Duration = Duration::from_millis(250);
@@ -70,11 +76,11 @@ impl Server {
             let mut pause = RECONNECT_MIN;
             loop {
                 let _ = changes
-                    .wait_for(|it| it.as_ref().is_some_and(|it| !it.is_starting))
+                    .wait_for(|it| it.as_ref().is_some_and(|it| it.phase == Phase::Down))
                     .await
                     .is_ok();
                 sleep(pause).await;
-                if let Some(outage) = health.outage().filter(|it| !it.is_starting) {
+                if let Some(outage) = health.outage().filter(|it| it.phase == Phase::Down) {
                     Self::probe(servers, outage.endpoint).await;
                 }
                 pause = health

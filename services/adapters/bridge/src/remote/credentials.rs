@@ -133,6 +133,20 @@ impl CredentialSource {
         Ok(credentials)
     }
 
+    pub fn secret_sources(&self) -> Vec<String> {
+        let describe = |setting: &Setting| match setting {
+            Setting::File(it) => Some(format!("`{}`", it.file.display())),
+            Setting::Variable(it) => Some(format!("the variable `{}`", it.variable)),
+            Setting::Text(_) | Setting::Held(_) => None,
+        };
+        let settings = self
+            .remote
+            .headers
+            .values()
+            .chain(self.remote.query.values());
+        settings.filter_map(describe).collect()
+    }
+
     pub fn rejection(&self) -> Option<CredentialsError> {
         let error = Cause::Expired.error("the server rejected the account's credential");
         self.stored.is_some().then(|| self.with_remedy(error))
