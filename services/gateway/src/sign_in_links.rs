@@ -78,6 +78,10 @@ impl SignInLinks {
                 &format!("{SIGN_IN_LINKS}/voters/forget"),
                 post(voters::forget),
             )
+            .route(
+                &format!("{SIGN_IN_LINKS}/voters/health"),
+                post(voters::health),
+            )
             .with_state(self)
     }
 

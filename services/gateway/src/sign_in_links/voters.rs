@@ -1,7 +1,7 @@
 //! Lets the owner of a local control plane choose in the console as whom they vote, as `--as` does in the terminal.
 //!
 //! The owner is the user who can read the context of `up`, which has everybody's token. Their link also gives the browser a key, with
-//! which it can obtain the token of any approver in that file.
+//! which it can obtain the token of any approver in that file, and read the state of the servers.
 
 use std::{path::PathBuf, time::Duration};
 
@@ -10,6 +10,7 @@ use axum::{
     extract::{Request, State},
 };
 use client::{
+    api::{Api, ApiTransport},
     context::{Context, Identity},
     secrets::random_secret,
 };
@@ -17,7 +18,7 @@ use contracts::{
     canonical::Digest,
     ids::PrincipalId,
     problem::{Code, Problem},
-    registry::{Grant, Role},
+    registry::{Grant, OperationName, Role},
     time::Timestamp,
 };
 use edge::http::{HttpRejection, body};
@@ -88,7 +89,7 @@ impl SignInLinks {
         Ok(key)
     }
 
-    async fn voters(&self, key: &str) -> Result<Vec<(Identity, Vec<String>)>, Problem> {
+    async fn context_for(&self, key: &str) -> Result<Context, Problem> {
         let stored: Option<Key> = self
             .store
             .get(&entry(key))
@@ -97,8 +98,12 @@ impl SignInLinks {
         let is_valid =
             |it: &Key| Duration::from_millis(System.now().since_ms(it.issued_at)) < KEY_LIFETIME;
         let owner = stored.filter(is_valid).ok_or_else(not_owner)?.owner;
+        self.identities_of(owner).await
+    }
+
+    async fn voters(&self, key: &str) -> Result<Vec<(Identity, Vec<String>)>, Problem> {
         let mut voters = Vec::new();
-        for identity in self.identities_of(owner).await?.identities.into_values() {
+        for identity in self.context_for(key).await?.identities.into_values() {
             let principal = self
                 .api
                 .with_token(&identity.token)
@@ -139,6 +144,20 @@ pub(super) async fn choose(
         )
     };
     Ok(Json(json!({ "token": found.ok_or_else(missing)?.0.token })))
+}
+
+/// Returns the output of `health.get`, which has the state of each server. An approver may not read it.
+pub(super) async fn health(
+    State(links): State<SignInLinks>,
+    request: Request,
+) -> Result<Json<Value>, HttpRejection> {
+    let (key, _) = read(request).await?;
+    let context = links.context_for(&key).await?;
+    let report = async {
+        let api = Api::new(&context, Role::Admin.as_str(), ApiTransport::Http)?;
+        api.call(OperationName::HealthGet, &json!({})).await
+    };
+    Ok(Json(report.await.map_err(|it| rejected_token(&it))?))
 }
 
 /// Ends a key when its browser signs out.

@@ -1,6 +1,6 @@
 /** The approvers that the owner of a local control plane can vote as. Only the link from `up` or `open` brings the key. */
 import { request } from './client';
-import type { Me } from './types';
+import type { Me, Output } from './types';
 import { expectSignIn } from './workspace';
 
 const KEY = 'voter-key';
@@ -20,6 +20,12 @@ export async function setVoterKey(key: string | undefined) {
 export async function listVoters(): Promise<Voter[]> {
   if (!localStorage.getItem(KEY)) return [];
   return (await send('').catch(() => [])) as Voter[];
+}
+
+/** Returns the health report, if this is the owner's session. */
+export async function ownersHealth() {
+  if (!localStorage.getItem(KEY)) return undefined;
+  return (await send('/health').catch(() => undefined)) as Output<'health.get'> | undefined;
 }
 
 /** Signs in as this approver, and shows the same page again. */

@@ -3,6 +3,7 @@ import { address, may } from '../api/client';
 import { type Connection, listConnections } from '../api/connections';
 import { allPages, invoke } from '../api/invoke';
 import { activePolicy } from '../api/policy';
+import { ownersHealth } from '../api/voters';
 import { managedBy } from '../model/managed';
 import { isBuiltIn } from '../model/setup';
 import { PageHeader } from '../parts/page-header';
@@ -56,7 +57,7 @@ export function Skills() {
   });
   const { value: connections } = useLoad(`connections ${change?.message}`, listConnections);
   const { value: health } = useLoad(`health ${change?.position}`, async (signal) =>
-    may('health.read') ? invoke('health.get', {}, signal) : undefined,
+    may('health.read') ? invoke('health.get', {}, signal) : ownersHealth(),
   );
   const managed = managedBy(value?.bundle);
   const upload = (text: string) => {
@@ -152,7 +153,12 @@ export function Skills() {
               </span>
               <Effect effect={action.effect} />
               <Risk tier={action.risk} isShort />
-              <Availability isDenied={isDenied(action)} action={action} server={serverState(health, key)} />
+              <Availability
+                isDenied={isDenied(action)}
+                action={action}
+                server={serverState(health, key)}
+                isUnknown={!health && managed.skills.includes(key)}
+              />
             </a>
             {chosen === action.uses && (
               <div class="schemas">
@@ -257,13 +263,15 @@ interface AvailabilityProps {
   isDenied: boolean;
   action: ActionSummary;
   server: ServerState | undefined;
+  /** Whether the viewer cannot read the state of a project's server. Its runner is connected even if it has failed. */
+  isUnknown: boolean;
 }
 
-function Availability({ isDenied, action, server }: AvailabilityProps) {
+function Availability({ isDenied, action, server, isUnknown }: AvailabilityProps) {
   if (isDenied) return <span class="served served-not">denied</span>;
   if (action.isToolChanged) return <span class="served served-not">changed</span>;
   if (action.isServed === false || server?.isDown) return <span class="served served-not">offline</span>;
-  return <span class="served">{action.isServed && 'available'}</span>;
+  return <span class="served">{action.isServed && !isUnknown && 'available'}</span>;
 }
 
 function ServerProblem({ name, state }: { name: string; state: ServerState | undefined }) {
