@@ -55,6 +55,12 @@ pub fn project_of(data: &Path) -> Option<PathBuf> {
     (data.ends_with(DATA_DIRECTORY) && project.join(PROJECT_FILE).is_file()).then_some(project)
 }
 
+/// Returns whether the data directory in `root` is a link into that project's own home.
+pub fn has_own_data(root: &Path) -> bool {
+    let linked = home_behind(&root.join(DATA_DIRECTORY));
+    linked.is_some_and(|(_, owner)| Record::of(root).is_ok_and(|it| it.is_same_directory(&owner)))
+}
+
 impl ProjectHome {
     /// Like [`Self::find`], for a command that writes the project's data. A project that was moved to another disk gets its
     /// home back. A copy or a worktree gets its own, with the secrets but without the log.

@@ -136,14 +136,45 @@ pub struct Args {
 
 impl Args {
     /// Returns whether a later start without options would run the same control plane.
-    pub fn are_all_saved(&self) -> bool {
-        self.project.is_none()
-            && Path::new(DEFAULT_FILE).parent() == Some(&self.data)
-            && (self.nats_url.is_none() || self.nats_include.is_some())
-            && self.listen.is_none_or(|it| it.ip() == Ipv4Addr::LOCALHOST)
-            && self.encryption.tls_cert.is_none()
-            && self.console_url.is_none()
-            && !self.allow_private_tools
+    fn are_all_saved(&self) -> bool {
+        Path::new(DEFAULT_FILE).parent() == Some(&self.data)
+            && self.unsaved().is_some_and(|it| it.is_empty())
+    }
+
+    /// Returns the options that the data directory does not remember, for a later start in the same project. Returns `None`
+    /// if they cannot be repeated: the URL of another broker can have a password.
+    pub fn unsaved(&self) -> Option<Vec<String>> {
+        if self.nats_url.is_some() && self.nats_include.is_none() {
+            return None;
+        }
+        let files = [
+            ("project", &self.project),
+            ("tls-cert", &self.encryption.tls_cert),
+            ("tls-key", &self.encryption.tls_key),
+            ("tls-ca", &self.tls_ca),
+        ];
+        let mut options = Vec::new();
+        for (name, file) in files {
+            if let Some(file) = file {
+                let file = std::path::absolute(file).ok()?;
+                options.push(format!("--{name}={}", file.to_str()?));
+            }
+        }
+        if let Some(listen) = self.listen.filter(|it| it.ip() != Ipv4Addr::LOCALHOST) {
+            options.push(format!("--listen={listen}"));
+            let plaintext = self.encryption.plaintext.iter();
+            options.extend(plaintext.map(|it| format!("--plaintext={it}")));
+        }
+        options.extend(
+            self.console_url
+                .iter()
+                .map(|it| format!("--console-url={it}")),
+        );
+        options.extend(
+            self.allow_private_tools
+                .then(|| "--allow-private-tools".to_owned()),
+        );
+        Some(options)
     }
 
     /// Returns whether the options change nothing in a control plane that is already running.

@@ -62,7 +62,9 @@ impl LocalProject {
     pub fn with_data(data: &Path, global: &GlobalArgs) -> Option<Self> {
         let data = std::path::absolute(data).ok()?;
         let root = links::project_of(&data).or_else(|| data.parent()?.canonicalize().ok())?;
-        (data.ends_with(DATA_DIRECTORY) && root.join(project::FILE_NAME).is_file()).then(|| Self {
+        // A branch can lack the file. Its last version then stays in effect.
+        let is_project = root.join(project::FILE_NAME).is_file() || links::has_own_data(&root);
+        (data.ends_with(DATA_DIRECTORY) && is_project).then(|| Self {
             data: root.join(DATA_DIRECTORY),
             root,
             directories: global.home().map(Directories::from_environment),
@@ -103,14 +105,17 @@ impl LocalProject {
         self.data.join("logs/up.log")
     }
 
-    /// Allows starts in the background, or forbids them if they would differ from a start with these options.
+    /// Allows starts in the background with these options, or forbids them if the options cannot be repeated.
     pub fn confirm(&self, args: &Args) -> anyhow::Result<()> {
+        let Some(options) = args.unsaved() else {
+            return self.keep_stopped();
+        };
         let nats_server = args.nats_server.as_deref().map(std::path::absolute);
-        let start = Start {
+        self.set_start(Some(&Start {
             search_path: search_path(),
             nats_server: nats_server.transpose()?,
-        };
-        self.set_start(args.are_all_saved().then_some(&start))
+            options,
+        }))
     }
 
     /// Forbids starts in the background until the next [`Self::confirm`].
@@ -188,6 +193,7 @@ impl LocalProject {
         let mut command = Command::new(program);
         command
             .args(["up", "--background", "--no-color"])
+            .args(&start.options)
             .current_dir(&self.root);
         if let Some(server) = start.nats_server.as_ref().filter(|it| it.exists()) {
             command.arg("--nats-server").arg(server);
