@@ -18,13 +18,16 @@ pub(crate) fn fields(launch: &Launch, client: Client) -> Result<Fields, String> 
     let mut fields = Vec::new();
     match launch {
         Launch::Remote { url, headers } => {
+            // The project file does not state the transport, but such servers have this path by convention.
+            let is_sse = url.split('?').next().is_some_and(|it| it.ends_with("/sse"));
             let (kind, url_field, headers_field) = match client {
+                Client::Gemini if is_sse => (None, "url", "headers"),
                 Client::Codex => (None, "url", "http_headers"),
                 Client::Cursor => (None, "url", "headers"),
                 Client::Gemini => (None, "httpUrl", "headers"),
                 Client::OpenCode => (Some("remote"), "url", "headers"),
                 Client::ClaudeCode | Client::ClaudeDesktop | Client::Copilot | Client::VsCode => {
-                    (Some("http"), "url", "headers")
+                    (Some(if is_sse { "sse" } else { "http" }), "url", "headers")
                 }
             };
             fields.extend(kind.map(|it| ("type", json!(it))));

@@ -46,24 +46,48 @@ pub(super) fn copy_entry(
     Ok(splice(text, locate(text, server)?, entry))
 }
 
+/// Replaces an entry and its name with the exact text of `originals`, which are entries in `earlier`.
+pub(super) fn replace_entry(
+    text: &str,
+    server: &Server,
+    earlier: &str,
+    originals: &[&Server],
+) -> anyhow::Result<String> {
+    let range = locate_field(text, server)?.0;
+    let before = text.get(..range.start).unwrap_or_default();
+    let space = before.strip_prefix(before.trim_end()).unwrap_or_default();
+    let mut entries = Vec::new();
+    for original in originals {
+        entries.extend(earlier.get(locate_field(earlier, original)?.0));
+    }
+    Ok(splice(text, range, &entries.join(&format!(",{space}"))))
+}
+
 fn syntax(text: &str) -> anyhow::Result<Option<ast::Value<'_>>> {
     let parsed = parse_to_ast(text, &CollectOptions::default(), &ParseOptions::default());
     Ok(parsed?.value)
 }
 
 fn locate(text: &str, server: &Server) -> anyhow::Result<Range<usize>> {
+    Ok(locate_field(text, server)?.1)
+}
+
+/// Returns the range of an entry with its name, and without it.
+fn locate_field(text: &str, server: &Server) -> anyhow::Result<(Range<usize>, Range<usize>)> {
     let document = syntax(text)?;
     let mut value = document.as_ref();
+    let mut field = None;
     for name in server.list.iter().chain([&server.name]) {
         // A client uses the last of several fields with one name.
         let fields = value
             .and_then(ast::Value::as_object)
             .map(|it| &it.properties);
-        let found = fields.and_then(|all| all.iter().rfind(|it| it.name.as_str() == name));
-        value = found.map(|it| &it.value);
+        field = fields.and_then(|all| all.iter().rfind(|it| it.name.as_str() == name));
+        value = field.map(|it| &it.value);
     }
-    let value = value.with_context(|| format!("the entry `{}` is missing", server.name))?;
-    Ok(value.start()..value.end())
+    let field = field.with_context(|| format!("the entry `{}` is missing", server.name))?;
+    let end = field.value.end();
+    Ok((field.name.start()..end, field.value.start()..end))
 }
 
 fn render(value: &Value) -> String {

@@ -95,6 +95,15 @@ impl Converter<'_> {
                 self.key
             ));
         }
+        if let Some(word) = words.iter().skip(1).find(|it| it.starts_with("~/"))
+            && !words.iter().any(|it| is_filesystem_server(it))
+            && !contains_secret("", word)
+        {
+            self.notes.push(format!(
+                "`{word}` now reaches `{}` as a path in your home directory: if it is on another machine, write it without `~`",
+                self.key
+            ));
+        }
         Ok(self.command(&words))
     }
 

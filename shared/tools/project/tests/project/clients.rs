@@ -1,5 +1,8 @@
 //! Converts the configurations of MCP clients, and edits them.
 
+#[path = "clients/leaving.rs"]
+mod leaving;
+
 use std::fs;
 
 use desktop::{
@@ -558,56 +561,4 @@ fn tools_are_added_without_changing_the_rest_of_the_file() {
     );
     let failure = add("tools: { a: { command: a } }").unwrap_err();
     assert!(failure.to_string().contains("on its own line"), "{failure}");
-}
-
-#[test]
-fn a_clone_gets_its_servers_back_from_the_project_file() {
-    let local = |variable: &str, path: &str| json!({ "command": "shop", "args": [path], "env": { "MODE": variable } });
-    let url = "https://example.com/mcp";
-    let editor = local("${env:MODE}", "${workspaceFolder}/data");
-    let opencode = json!({ "type": "local", "command": ["shop", "./data"], "environment": { "MODE": "{env:MODE}" } });
-    for (file, original) in [
-        (
-            ".mcp.json",
-            json!({ "mcpServers": { "a": local("${MODE:-test}", "./data"), "b": { "type": "http", "url": url } } }),
-        ),
-        (
-            ".cursor/mcp.json",
-            json!({ "mcpServers": { "a": editor, "b": { "url": url } } }),
-        ),
-        (
-            ".gemini/settings.json",
-            json!({ "mcpServers": { "a": local("${MODE}", "."), "b": { "httpUrl": url, "trust": true } } }),
-        ),
-        (
-            "opencode.json",
-            json!({ "mcp": { "a": opencode, "b": { "type": "remote", "url": url } } }),
-        ),
-    ] {
-        let restored = restore_in_clone(file, &original.to_string()).unwrap();
-        assert_eq!(serde_json::from_str::<Value>(&restored).unwrap(), original);
-    }
-    let codex = "[mcp_servers.a]\ncommand = \"shop\"\nargs = [\"./data\"]\n";
-    assert_eq!(
-        restore_in_clone(".codex/config.toml", codex).unwrap(),
-        codex
-    );
-    let with_secret = listing(&json!({ "a": { "command": "shop", "env": { "API_TOKEN": KEY } } }));
-    let error = restore_in_clone(".mcp.json", &with_secret).unwrap_err();
-    assert!(error.to_string().contains("it has a secret"), "{error}");
-}
-
-fn restore_in_clone(file: &str, original: &str) -> anyhow::Result<String> {
-    let machine = Machine::new();
-    machine.project.write(file, original);
-    let tools = machine.redirect();
-    let clone = Machine::new();
-    clone.project.write(file, machine.read(file));
-    let found = Found::at(clone.site());
-    let configuration = &found.configurations[0];
-    let mut text = configuration.text().to_owned();
-    for entry in originals::redirected(configuration, &clone.backups(), clone.site()) {
-        text = entry.restore(configuration, &text, &tools)?;
-    }
-    Ok(text)
 }
