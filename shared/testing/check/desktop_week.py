@@ -38,7 +38,7 @@ class Week(Developer):
         file = self.project / "controlplane.yaml"
         file.write_text(file.read_text().split("\nrules:")[0] + RULES)
         self.expect_stopped("before its first `up`")
-        self.launch()
+        self.launch(words=("--allow-private-tools",))
         self.expect_stock("shop")
         expect("tablelib" in self.run("controlplane", "status"), "`status` does not show the server's error")
         doctor = subprocess.run(
@@ -65,6 +65,8 @@ class Week(Developer):
         status = self.command("status")
         is_as_before = status["approvals"]["total"] == 0 and "tablelib" in status["project"]["detail"]
         expect(is_as_before, "the broken server needs a confirmation, or is forgotten", json.dumps(status))
+        words = self.run("ps", "-ww", "-o", "args=", "-p", str(self.pid()))
+        expect("--allow-private-tools" in words, "the start lacks an option of the last `up`", words)
 
     def repair(self) -> None:
         (self.project / "mail.broken").unlink()
@@ -113,6 +115,15 @@ class Week(Developer):
         agent.close()
         self.until(lambda: self.state("notes")["state"] == "running", "the repaired server")
 
+    def stop_in_a_call(self) -> None:
+        (self.project / "notes.crashing").touch()
+        self.call("notes")
+        self.until(lambda: "MemoryError" in self.run("controlplane", "status"), "the server's last output")
+        expect(self.state("notes")["state"] == "failed", "the server still counts as ready")
+        (self.project / "notes.crashing").unlink()
+        self.expect_stock("notes")
+        self.until(lambda: self.state("notes")["state"] == "running", "the repaired server")
+
     def hang(self) -> None:
         (self.project / "notes.silent").touch()
         agent = self.client("notes")
@@ -152,6 +163,8 @@ class Week(Developer):
         file = self.project / "controlplane.yaml"
         text = file.read_text()
         file.unlink()
+        self.interrupt_background()
+        self.expect_stock("shop")
         self.run("controlplane", "init", "--yes")
         expect(file.read_text() == text, "`init` has not restored the file", file.read_text())
 
@@ -182,6 +195,34 @@ class Week(Developer):
         self.confirm_edit()
         for branch in ("main", "feature"):
             expect(self.switch("switch", "--quiet", branch) == "applied", f"`{branch}` needs a third confirmation")
+
+    def hook(self, tool: str, **arguments: str) -> str:
+        """Returns the hook's objection to a call of Claude Code."""
+        event = {"hook_event_name": "PreToolUse", "session_id": "1", "tool_use_id": tool, "cwd": str(self.project)}
+        event |= {"permission_mode": "default", "tool_name": tool}
+        command = ["controlplane", "hook", "claude-code", "--wait", "0"]
+        text = json.dumps(event | {"tool_input": arguments})
+        done = subprocess.run(
+            command, input=text, cwd=self.root, env=self.env, capture_output=True, text=True, check=False
+        )
+        return done.stderr if done.returncode else done.stdout
+
+    def add_the_hook(self) -> None:
+        writes = '  - { ask: "*", only: writes }\n'
+        self.commit_rule("rules:\n", f"rules:\n  - deny: coding/fetch\n{writes}")
+        self.switch("status")
+        self.run("controlplane", "hook", "install")
+        self.interrupt_background()
+        for tool in ("mcp__shop__stock", "mcp__shop__wait_for_result"):
+            expect(not (text := self.hook(tool)), f"the hook takes `{tool}` for a write", text)
+        expect("rule 1" in self.hook("WebFetch", url="https://example.com"), "an earlier rule misses the hook")
+        expect("rule 2" in self.hook("Bash", command="ls"), "a command does not count as a write")
+        self.run("controlplane", "execution", "cancel", "--skill", "coding", "--status", "blocked", "--yes")
+        self.commit_rule(
+            writes, f"  - {{ allow: coding/*, when: {{ effect: [inspect, build, change, history] }} }}\n{writes}"
+        )
+        self.confirm_edit()
+        expect(not (text := self.hook("Bash", command="ls")), "the recommended rule does not let `ls` run", text)
 
     def copy(self) -> None:
         self.root = self.home / "copy"
@@ -234,11 +275,13 @@ def main() -> int:
             ("a new server is reported, and then governed", week.add_a_server),
             ("a command starts it after `kill -9`", week.crash),
             ("a server that breaks while it is in use is reported, and recovers", week.break_while_running),
+            ("a server that stops in a call is reported until it answers one", week.stop_in_a_call),
             ("a server that hangs at its start is reported", week.hang),
             ("a changed tool is reported with its difference", week.change_a_description),
             ("`git clean` destroys nothing", week.clean),
-            ("`init` restores a deleted project file", week.lose_the_project_file),
+            ("it starts without its project file, which `init` restores", week.lose_the_project_file),
             ("a branch is confirmed once, unless it undoes a restriction", week.switch_branches),
+            ("the hook starts it, and leaves a governed call to its own rules", week.add_the_hook),
             ("a copy and a worktree get their own control plane", week.copy),
             ("a project that is renamed while it runs starts again", week.rename),
             ("`down` keeps it stopped, and the servers work without it", week.leave),

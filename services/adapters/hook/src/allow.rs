@@ -86,6 +86,9 @@ pub fn run(args: &AllowArgs, global: &GlobalArgs) -> Result<(), Failure> {
 
 fn confirm(args: &AllowArgs, confirmations: &Confirmations, screen: Screen) -> Result<(), Failure> {
     let call = select(confirmations.waiting(), args.call.as_deref(), screen)?;
+    if args.call.is_none() && !prompt::is_possible(screen) {
+        require_current_project(&call, confirmations)?;
+    }
     if args.always && call.prefixes.is_empty() {
         return Err(Failure::Usage(
             "no command prefix can cover this call: omit `--always` to confirm it once".to_owned(),
@@ -135,6 +138,23 @@ fn confirm(args: &AllowArgs, confirmations: &Confirmations, screen: Screen) -> R
         lines.join("\n")
     });
     Ok(())
+}
+
+/// Without a prompt, nobody sees the call before it is confirmed. In another repository, it is hardly the intended one.
+fn require_current_project(
+    call: &WaitingCall,
+    confirmations: &Confirmations,
+) -> Result<(), Failure> {
+    let directory = std::env::current_dir().context("cannot determine the current directory")?;
+    let current = confirmations.project_of(&directory);
+    if !current.join(".git").exists() || current == confirmations.project_of(&call.project) {
+        return Ok(());
+    }
+    Err(Failure::Usage(format!(
+        "the only waiting call is from another project: to confirm it, pass `--call {:.ID_CHARS$}`\n{}",
+        call.id(),
+        summarize(call)
+    )))
 }
 
 fn select(

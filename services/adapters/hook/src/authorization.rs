@@ -29,8 +29,7 @@ use super::{
 pub struct Authorization<'a> {
     gate: &'a Gate<'a>,
     call: &'a ToolCall,
-    /// Present if it differs from the agent's name for the tool.
-    recorded_name: Option<String>,
+    record: governed::Record,
     confirmations: Confirmations,
     action: Action,
     classification: Classification,
@@ -47,24 +46,24 @@ struct Exchange {
 
 impl<'a> Authorization<'a> {
     pub async fn new(gate: &'a Gate<'a>, call: &'a ToolCall) -> Result<Self, Failure> {
-        let name = Box::pin(governed::recorded_name(gate, &call.tool)).await;
-        Self::classified(gate, call, name, gate.plane.settings().commands)
+        let record = Box::pin(governed::Record::of(gate, &call.tool)).await;
+        Self::classified(gate, call, record, gate.plane.settings().commands)
     }
 
     fn classified(
         gate: &'a Gate<'a>,
         call: &'a ToolCall,
-        recorded_name: Option<String>,
+        record: governed::Record,
         commands: Option<String>,
     ) -> Result<Self, Failure> {
-        let renamed = recorded_name.clone().map(|tool| ToolCall {
+        let renamed = ToolCall {
             id: call.id.clone(),
-            tool,
+            tool: record.name().to_owned(),
             input: call.input.clone(),
-        });
+        };
         let mapping = Mapping {
             event: gate.event,
-            call: renamed.as_ref().unwrap_or(call),
+            call: &renamed,
             project: &gate.project,
             home: gate.global.home(),
         };
@@ -77,10 +76,11 @@ impl<'a> Authorization<'a> {
             commands: commands.as_deref(),
         };
         let classification = classify::annotate(action.name, &mut action.inputs, &surroundings);
+        record.pass_on(&mut action, &classification);
         Ok(Self {
             gate,
             call,
-            recorded_name,
+            record,
             confirmations: Confirmations::new(gate.global)?,
             action,
             classification,
@@ -115,8 +115,7 @@ impl<'a> Authorization<'a> {
                 .as_ref()
                 .and_then(|it| it.commands.clone());
             if commands != self.commands {
-                let current =
-                    Self::classified(gate, self.call, self.recorded_name.clone(), commands)?;
+                let current = Self::classified(gate, self.call, self.record.clone(), commands)?;
                 let is_stale = current.action.inputs != self.action.inputs;
                 self = current;
                 if is_stale {

@@ -12,12 +12,16 @@ use desktop::{
     processes::agents_endpoints,
     server::{COMBINED_ENTRY, Endpoint, PROGRAM, Server, announced_name},
 };
+use shell::effect::Classification;
 use terminal::session::GlobalArgs;
 
-use super::{Program, gate::Gate, paths::real_path, plane::Plane};
+use super::{Program, gate::Gate, paths::real_path, plane::Plane, preset::SKILL, tools::Action};
 
 /// How the presets and the command definitions recognize such a tool.
 pub const PREFIX: &str = "mcp__control-plane__";
+
+/// The action that records such a call in the session's task, which must know what the model has read.
+pub const ACTION: &str = "governed";
 
 /// Replaces [`PREFIX`] in the name of a tool whose server only has the control plane's usual name.
 const UNVERIFIED_PREFIX: &str = "mcp__unverified-control-plane__";
@@ -39,14 +43,47 @@ struct Candidate {
     tool: String,
 }
 
-/// Returns the name under which a tool is recorded, if it differs from the agent's.
-pub async fn recorded_name(gate: &Gate<'_>, tool: &str) -> Option<String> {
-    let verified = verified_name(gate, tool).await;
-    match (tool.strip_prefix(PREFIX), verified) {
-        (Some(name), None) => Some(format!("{UNVERIFIED_PREFIX}{name}")),
-        (Some(_), Some(_)) => None,
-        (None, verified) => verified,
+/// How the hook records the calls of a tool.
+#[derive(Clone)]
+pub struct Record {
+    name: String,
+    /// Whether the tool is governed, and the installed skill has [`ACTION`].
+    is_passed_on: bool,
+}
+
+impl Record {
+    pub async fn of(gate: &Gate<'_>, tool: &str) -> Self {
+        let verified = verified_name(gate, tool).await;
+        let is_passed_on = verified.is_some() && has_action(&gate.plane).await;
+        let name = match (tool.strip_prefix(PREFIX), verified) {
+            (Some(name), None) => format!("{UNVERIFIED_PREFIX}{name}"),
+            (None, Some(verified)) => verified,
+            (Some(_), Some(_)) | (None, None) => tool.to_owned(),
+        };
+        Self { name, is_passed_on }
     }
+
+    pub fn name(&self) -> &str {
+        &self.name
+    }
+
+    /// Turns routine work into a read without arguments. Otherwise, a rule for `"*"` would apply to the call twice, and
+    /// take a read for a write.
+    pub fn pass_on(&self, action: &mut Action, classification: &Classification) {
+        if self.is_passed_on
+            && classification.effect().is_routine()
+            && let Some(inputs) = action.inputs.as_object_mut()
+        {
+            action.name = ACTION;
+            inputs.shift_remove("arguments");
+        }
+    }
+}
+
+/// Version 1.1.0 of the skill lacks the action.
+async fn has_action(plane: &Plane<'_>) -> bool {
+    let actions = plane.actions(SKILL.parse().ok().as_ref()).await;
+    actions.is_ok_and(|all| all.iter().any(|it| it.action.as_str() == ACTION))
 }
 
 async fn verified_name(gate: &Gate<'_>, tool: &str) -> Option<String> {

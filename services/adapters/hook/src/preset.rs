@@ -7,9 +7,10 @@ use contracts::bundle::{Bundle, HOOK_COMMANDS_BYTES_MAX};
 use serde::Serialize;
 use shell::knowledge::Knowledge;
 
-pub const SKILL: &str = "coding";
+pub use rules::coding::SKILL;
+
 pub const POLICY_FILE: &str = "coding.cedar";
-pub const VERSION: &str = "1.1.0";
+pub const VERSION: &str = "1.2.0";
 pub const ACTIONS: &str = include_str!("preset/actions.json");
 pub const SETTINGS: &str = include_str!("preset/bundle.json");
 

@@ -13,7 +13,7 @@ use super::{
     transcript,
 };
 
-pub const ACTIONS: [&str; 5] = ["shell", "read", "edit", "fetch", "other"];
+pub const ACTIONS: [&str; 6] = ["shell", "read", "edit", "fetch", "other", governed::ACTION];
 
 /// The arguments of file tools that contain a path, or a list of paths.
 const PATH_FIELDS: [&str; 11] = [

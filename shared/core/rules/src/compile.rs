@@ -11,6 +11,7 @@ use contracts::{
 use policy::ordered::POLICIES_MAX;
 
 use crate::{
+    coding,
     coverage::Exposure,
     inputs::Inputs,
     paths::Resolver,
@@ -113,6 +114,10 @@ impl<'a> Compiler<'a> {
             }
         }
         self.warn_of_exposures(&unconditional);
+        let mut skills = self.context.skills.iter();
+        if skills.any(|it| it.key.as_str() == coding::SKILL && !it.is_pinned) {
+            self.compiled.warnings.extend(coding::warnings(rules));
+        }
         problems
     }
 

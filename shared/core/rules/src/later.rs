@@ -189,8 +189,15 @@ pub(crate) fn condition_by_kind(rule: &Rule) -> Option<(&str, &Condition)> {
         .then_some((name, condition))
 }
 
-/// Returns whether an argument that a schema lacks is probably meant to be one that it has.
+/// Returns whether an argument that a schema lacks is probably meant to be one that it has. A usual name such as `path` is
+/// not, or else installing a tool with `paths` would make a rule invalid.
 pub(crate) fn is_misspelled(name: &str, schema: &Value) -> bool {
+    if matches!(
+        Meaning::of_field("", name),
+        Meaning::Path | Meaning::Recipient
+    ) {
+        return false;
+    }
     let mut names = field_names(schema).into_iter();
     names.any(|it| edit_distance(it, name) <= (name.len() / 2).min(2))
 }

@@ -7,7 +7,7 @@
 //! * [`quantity`]: amounts and limits; `limits`: their totals
 //! * `clauses`: one rule, applied to one scope; `matching`: the arguments that it tests there;
 //!   `coverage`: the tools that have them under another name; `gaps`: those that a denial misses;
-//!   `later`: the tools that are installed after the rules are compiled
+//!   `later`: the tools that are installed after the rules are compiled; [`coding`]: the hook of coding agents
 //! * `policies`: their Cedar policies; [`cedar`]: the text of a policy
 //! * [`report`]: what a bundle decides for each tool, and the rules that cannot work
 //! * [`settings`]: the entries of a bundle; [`ownership`]: which of them a project file or the console manages
@@ -18,6 +18,7 @@ pub mod arguments;
 mod callers;
 pub mod cedar;
 mod clauses;
+pub mod coding;
 pub mod compile;
 mod conditions;
 mod coverage;

@@ -14,6 +14,7 @@ use skills::entry_point::is_reserved;
 
 use crate::{
     arguments::{Argument, nested_pointer},
+    coding,
     later::{condition_by_kind, is_misspelled},
     ownership::{ConsoleRules, Declared, ProjectParts},
     scope::{add_installed, split},
@@ -58,15 +59,19 @@ pub fn of_installed(bundle: &Bundle, installed: &[ActionSummary]) -> Vec<Outdate
             by_name.entry(name).or_default().extend(actions.clone());
         }
     }
-    // The file has the actions of its own tools, even if they are disabled.
-    let pinned = ProjectParts::of(bundle).tools;
+    // The file has the actions of its own tools, even if they are disabled, and those of the hook.
+    let project = ProjectParts::of(bundle);
+    let is_known_to_file = |name: &str| {
+        project.tools.contains_key(name)
+            || (name == coding::SKILL && !project.declared.rules.is_empty())
+    };
     let written = written(bundle);
     let mut found = Vec::new();
     for entry in entries(&written) {
         let servers: BTreeSet<_> = entry.patterns.iter().map(|it| split(it).0).collect();
-        let missing = servers.into_iter().filter(|it| {
-            !is_reserved(it) && !by_name.contains_key(it) && !pinned.contains_key(*it)
-        });
+        let missing = servers
+            .into_iter()
+            .filter(|it| !is_reserved(it) && !by_name.contains_key(it) && !is_known_to_file(it));
         found.extend(missing.flat_map(|it| entry.outdated(it, &[])));
         for (server, actions) in &by_name {
             let own = entry.of_server(bundle, server, actions);
@@ -82,7 +87,7 @@ pub fn of_installed(bundle: &Bundle, installed: &[ActionSummary]) -> Vec<Outdate
 }
 
 /// A bundle has either the rules of a project or those of the console.
-fn written(bundle: &Bundle) -> Declared {
+pub(crate) fn written(bundle: &Bundle) -> Declared {
     let mut declared = ProjectParts::of(bundle).declared;
     declared.rules.extend(ConsoleRules::of(bundle).rules);
     declared

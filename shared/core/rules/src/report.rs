@@ -291,6 +291,7 @@ impl Subject<'_> {
                     && self.rule_of(it).is_none()
             };
             if decision == Decision::Allow
+                && is_surveyed
                 && rule.is_conditional()
                 && others.peek().is_some()
                 && others.all(runs_by_default)

@@ -54,10 +54,10 @@ class Developer(Check):
         result = self.call(server)
         expect(result == "42 stock", f"`{server}` does not work", result)
 
-    def launch(self, ready: str = "Press Ctrl-C to stop.") -> None:
+    def launch(self, ready: str = "Press Ctrl-C to stop.", words: tuple[str, ...] = ()) -> None:
         self.terminal, device = pty.openpty()
         command = ["sh", "-c", 'exec "$@" <"$0"', os.ttyname(device), "controlplane", "up", "--listen", "127.0.0.1:0"]
-        self.up = self.processes.start(command, self.log, cwd=self.root, env=self.env)
+        self.up = self.processes.start([*command, *words], self.log, cwd=self.root, env=self.env)
         self.processes.until(self.up, self.log, ready)
 
     def interrupt(self) -> None:

@@ -281,6 +281,10 @@ impl<'a> Evaluator<'a> {
             it.action.as_str() == name
                 && (it.skill_key.as_str() == server || is_part(it.skill_key.as_str()))
         });
+        ensure!(
+            found.is_some() || server != rules::coding::SKILL,
+            "the hook classifies a coding agent's calls on its own machine: try one with `controlplane hook explain 'COMMAND'`"
+        );
         let own = self
             .actions
             .iter()

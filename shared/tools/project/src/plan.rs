@@ -1,6 +1,9 @@
 //! The state that a project file describes for one workspace.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fmt::Display,
+};
 
 use bridge::proposal::warning_lines;
 use client::failure::Failure;
@@ -8,8 +11,11 @@ use contracts::{
     bundle::{ALL_TOOLS, Bundle, BundleFinding},
     facts::facts_digest,
     ids::{ScheduleId, SkillKey},
-    manifest::SkillManifest,
-    operations::{action::MoneyInput, schedule::CreateInput},
+    manifest::{ActionDefinition, SkillManifest},
+    operations::{
+        action::{ActionSummary, MoneyInput},
+        schedule::CreateInput,
+    },
     pointer,
 };
 use domain::schedule::timing::{self, Timing};
@@ -251,6 +257,10 @@ pub(crate) fn known_skills(
         &mut known,
         installed.filter(|it| !managed.contains(&it.skill_key)),
     );
+    add_installed(
+        &mut known,
+        &crate::rules::coding::awaited_actions(&project.file, workspace),
+    );
     known.into_values().collect()
 }
 
@@ -261,13 +271,7 @@ fn actions_of(manifest: &SkillManifest) -> Vec<Action> {
         .map(|it| it.actions)
         .unwrap_or_default();
     let actions = actions.into_iter().filter_map(|(name, action)| {
-        let listed = json!({
-            "uses": format!("{}/{name}", skill.key), "skillKey": skill.key, "version": skill.version, "action": name,
-            "input": action.input, "output": action.output, "effect": action.effect, "risk": action.risk,
-            "labels": action.labels, "description": action.description, "visible": action.visible.keys().collect::<Vec<_>>(),
-            "targets": action.targets, "moneyInputs": action.amount.as_ref().map(MoneyInput::list),
-        });
-        let listed = serde_json::from_value(listed).ok()?;
+        let listed = summary((&skill.key, &skill.version), (&name, &action))?;
         let tool = Tool {
             sensitive_inputs: action.sensitive_inputs.unwrap_or_default(),
             ..Tool::of(&listed)
@@ -275,6 +279,20 @@ fn actions_of(manifest: &SkillManifest) -> Vec<Action> {
         Some(Action { tool, listed })
     });
     actions.collect()
+}
+
+/// Returns an action as the control plane would list it.
+pub(crate) fn summary(
+    (key, version): (&str, &str),
+    (name, action): (&impl Display, &ActionDefinition),
+) -> Option<ActionSummary> {
+    let listed = json!({
+        "uses": format!("{key}/{name}"), "skillKey": key, "version": version, "action": name.to_string(),
+        "input": action.input, "output": action.output, "effect": action.effect, "risk": action.risk,
+        "labels": action.labels, "description": action.description, "visible": action.visible.keys().collect::<Vec<_>>(),
+        "targets": action.targets, "moneyInputs": action.amount.as_ref().map(MoneyInput::list),
+    });
+    serde_json::from_value(listed).ok()
 }
 
 pub(crate) fn require_tool(call: &str, skills: &[Skill]) -> Result<(), String> {

@@ -1,14 +1,17 @@
 //! The generated policies of a project.
 //!
+//! * `coding`: the skill of the hook
 //! * `paths`: resolves the paths in its rules
 //! * `protection`: the policies that protect the project's own files
 
+pub(crate) mod coding;
 pub(crate) mod paths;
 mod protection;
 
 use std::collections::BTreeSet;
 
 use contracts::bundle::ALL_TOOLS;
+use domain::policy::NO_POLICY;
 use rules::{
     compile::{Compiled, Compiler, Context},
     ownership::PROJECT_FILE,
@@ -57,6 +60,21 @@ pub(crate) fn compile(
     }
     .add_all();
     let mut output = compiler.finish(PROJECT_FILE);
+    let awaiting = coding::awaiting_rules(&project.file, workspace);
+    // Without a control plane, it is unknown whether the hook is installed.
+    if let Some(index) = awaiting
+        .first()
+        .filter(|_index| workspace.version != NO_POLICY)
+    {
+        let message = format!(
+            "rule {}: it has no effect on coding agents until you run `controlplane hook install` and `controlplane hook enroll`",
+            index + 1
+        );
+        output
+            .warnings
+            .push(Problem::new(format!("/rules/{index}"), message));
+    }
+    output.awaiting_tools.extend(awaiting);
     match trial(&project.file, skills) {
         Ok(trial) => output.bundle.trial = trial,
         Err(message) => problems.push(Problem::new("/trial", message)),

@@ -19,6 +19,8 @@ mod changes;
 mod channels;
 #[path = "project/clients.rs"]
 mod clients;
+#[path = "project/coding.rs"]
+mod coding;
 #[path = "project/console.rs"]
 mod console;
 #[path = "project/edits.rs"]

@@ -6,7 +6,13 @@ use terminal::screen::{Screen, sanitize_text};
 
 /// Lists the rows of each tool that a rule affects, and then the other tools by their result.
 pub fn render(screen: Screen, rows: &[Row]) -> String {
-    let tools = rows.chunk_by(|one, other| one.tool == other.tool);
+    let shown: Vec<_> = rows
+        .iter()
+        .filter(|it| !is_left_to_hook(it, rows))
+        .cloned()
+        .collect();
+    let has_hook = shown.len() < rows.len();
+    let tools = shown.chunk_by(|one, other| one.tool == other.tool);
     let (plain, ruled): (Vec<_>, Vec<_>) =
         tools.partition(|it| matches!(it, [only] if only.by == DEFAULT && only.when.is_empty()));
     let mut lines = Vec::new();
@@ -51,10 +57,32 @@ pub fn render(screen: Screen, rows: &[Row]) -> String {
             );
         }
     }
+    if has_hook {
+        lines.push(format!(
+            "{} the hook's policy also applies: see `controlplane hook explain`",
+            screen.bold("Coding agents:")
+        ));
+    }
     if lines.is_empty() {
         lines.push("the file has no tools yet".to_owned());
     }
     lines.join("\n")
+}
+
+fn is_of_hook(row: &Row) -> bool {
+    let parts = row.tool.split_once('/');
+    parts.is_some_and(|(skill, action)| {
+        skill == hook::preset::SKILL && hook::ACTIONS.contains(&action)
+    })
+}
+
+/// The hook's presets have a row for each effect of each action, and make some calls that a rule matches stricter.
+fn is_left_to_hook(row: &Row, all: &[Row]) -> bool {
+    let strictness = |it: &Row| (it.verdict, it.result.len());
+    let is_milder =
+        |it: &Row| it.tool == row.tool && it.by == row.by && strictness(it) < strictness(row);
+    is_of_hook(row)
+        && (row.by == DEFAULT || row.by.starts_with("coding-") || all.iter().any(is_milder))
 }
 
 /// Counts the tools of each server by what happens to their calls.
@@ -70,7 +98,8 @@ pub fn render_counts(screen: Screen, rows: &[Row]) -> String {
         rows.iter().all(|it| it.verdict == first).then_some(first)
     };
     let mut lines = Vec::new();
-    for own in rows.chunk_by(|one, other| server(one) == server(other)) {
+    let servers = rows.chunk_by(|one, other| server(one) == server(other));
+    for own in servers.filter(|it| !it.iter().all(is_of_hook)) {
         let verdicts: Vec<_> = own
             .chunk_by(|one, other| one.tool == other.tool)
             .map(verdict)

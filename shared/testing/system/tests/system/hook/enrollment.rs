@@ -269,9 +269,16 @@ async fn managed_settings_use_the_enrollment_of_each_user() {
     let world = installed().await;
     let url = world.context_field("/url");
     let ann = Developer::new(&world, "ann");
-    ann.receive_token(&world, "ann", &["agent-host"]);
     let with_token = ["--url", &url, "--token-file", "token", "--yes"];
     let both = [&["claude-code", "codex"], &with_token[..]].concat();
+    ann.write("token", "an outdated token");
+    let refused = ann.enroll(&both);
+    assert!(
+        refused.code != 0 && refused.err.contains("token"),
+        "{}",
+        refused.err
+    );
+    ann.receive_token(&world, "ann", &["agent-host"]);
     ann.enroll(&both).exits(0).stderr_has("`ann` at");
     assert_eq!(identities(&read_json(ann.home.join(CLAUDE))), ["ann"]);
 

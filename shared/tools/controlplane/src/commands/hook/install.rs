@@ -88,6 +88,12 @@ pub async fn install(args: InstallArgs, global: &GlobalArgs) -> Result<(), Failu
         lines
             .push("They replace the earlier ones, so keep all definitions in one file.".to_owned());
     }
+    for warning in rules::coding::warnings_of(&bundle) {
+        session
+            .screen
+            .with_notes_to_stderr()
+            .note("warning", &warning.message);
+    }
     let report = json!({
         "skillKey": SKILL, "version": VERSION, "policyAdded": is_new, "preset": Preset::of(&bundle),
     });

@@ -201,6 +201,21 @@ async fn an_allowed_prefix_covers_one_project_in_every_session_until_it_is_revok
 }
 
 #[tokio::test]
+async fn another_repository_confirms_a_call_only_by_its_id() {
+    let mut agent = Agent::start("Publish the branch").await;
+    agent.common["permission_mode"] = json!("bypassPermissions");
+    assert_contains(&agent.shell("git push"), NEEDS_COMMAND);
+    let other = agent.home.join("other");
+    fs::create_dir_all(other.join(".git")).unwrap();
+    let refusal = agent.allow(&other, &[]);
+    let (_, rest) = refusal.exits(2).err.split_once("--call ").unwrap();
+    let (id, _) = rest.split_once('`').unwrap();
+    assert_contains(&agent.shell("git push"), NEEDS_COMMAND);
+    agent.allow(&other, &["--call", id]).exits(0);
+    assert_eq!(agent.shell("git push"), "ran");
+}
+
+#[tokio::test]
 async fn the_strict_preset_accepts_no_confirmation() {
     let agent = Agent::with_install(&["--preset", "strict"], "Preview it").await;
     agent.allow(&agent.project, &["--always", "acme"]).exits(0);
