@@ -136,7 +136,7 @@ async fn serve(
             }
             tokio::select! {
                 never = Box::pin(reloader.run()) => never,
-                never = Box::pin(announcements::run(&plane.context, global, args.background)), if has_project => never,
+                never = Box::pin(announcements::run(&plane.context, global, args.background)), if has_project || args.background => never,
             }
         };
         let result = tokio::select! {

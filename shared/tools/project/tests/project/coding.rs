@@ -46,10 +46,10 @@ fn the_hook_does_not_make_a_rule_on_a_folder_invalid() {
     let rules =
         "rules: [{ deny: '*', when: { path: { under: ./payroll } } }, { ask: coding/fetch }]";
     let plan = Files::new().plan(rules, &empty).unwrap();
+    let warnings = plan.warnings.concat();
     assert!(
-        plan.rows
-            .iter()
-            .any(|it| it.tool == "coding/read" && it.by == "rule 1")
+        warnings.contains("arguments of the same kind"),
+        "{warnings}"
     );
 }
 
