@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::{ANYWHERE, HOME, PROJECT, ancestors, fold, normalize, relative};
+use crate::{ANYWHERE, HOME, PROJECT, ancestors, fold, normalize, protected::WORKTREES, relative};
 
 /// Where anchors and linked folders are, as absolute paths.
 pub type Places = BTreeMap<String, BTreeSet<String>>;
@@ -163,8 +163,34 @@ impl Folders {
                 }
             }
         }
+        if let Some(original) = in_main_checkout(path) {
+            let restricted = self.locate(&original);
+            found.may_be.extend(restricted.may_be);
+            found.may_be_under.extend(restricted.may_be_under);
+            found.may_contain.extend(restricted.may_contain);
+        }
         found
     }
+}
+
+/// Returns the path without the worktrees that an agent has created inside the project. They have a copy of each folder.
+fn in_main_checkout(path: &str) -> Option<String> {
+    let mut names: Vec<&str> = Vec::new();
+    let mut rest = path.split('/');
+    let mut is_in_worktree = false;
+    while let Some(name) = rest.next() {
+        let is_container = name.eq_ignore_ascii_case("worktrees")
+            && names.last().is_some_and(|parent| {
+                WORKTREES.contains(&format!("{parent}/{name}/").to_ascii_lowercase().as_str())
+            });
+        if is_container && rest.next().is_some() {
+            names.pop();
+            is_in_worktree = true;
+        } else {
+            names.push(name);
+        }
+    }
+    is_in_worktree.then(|| normalize(&names.join("/")))
 }
 
 fn at<'a>(index: &'a Index, key: &str) -> impl Iterator<Item = &'a String> + use<'a> {

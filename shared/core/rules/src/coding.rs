@@ -13,8 +13,7 @@ pub const SKILL: &str = "coding";
 const STOPS_ROUTINE_WORK: &str = "it also stops a coding agent's routine work, because even `ls` counts as a write: to let that \
     run, add `- { allow: coding/*, when: { effect: [inspect, build, change, history] } }` above it";
 
-const MISSES_SHELL: &str =
-    "it does not keep a coding agent's shell out of the folder: deny it in the agent's sandbox too";
+const MISSES_SHELL: &str = "it does not keep a coding agent's shell or project-wide search out of the folder: deny it in the agent's sandbox too";
 
 /// Returns whether a rule names the hook's skill.
 pub fn is_named_by(rule: &Rule) -> bool {

@@ -34,6 +34,23 @@ fn a_denied_folder_does_not_move_with_its_parent() {
 }
 
 #[test]
+fn a_denied_folder_is_also_denied_in_an_agents_worktree() {
+    let rules = "[{ deny: office, when: { path: { under: ./hr/payroll } } }]";
+    Office::new().compile(rules).expect(&[
+        (
+            "read path=ROOT/.claude/worktrees/w/hr/payroll/a",
+            "deny rule_denies 1",
+        ),
+        (
+            "read path=ROOT/.claude/worktrees/w/.cursor/worktrees/x/hr/payroll",
+            "deny rule_denies 1",
+        ),
+        ("read path=ROOT/.claude/worktrees/w/hr/a", "allow"),
+        ("read path=ROOT/docs/worktrees/w/hr/payroll/a", "allow"),
+    ]);
+}
+
+#[test]
 fn a_denial_of_sql_writes_covers_each_statement_argument() {
     for rule in [
         "deny: '*', when: { sql: Writes }",
