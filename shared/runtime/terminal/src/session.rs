@@ -243,8 +243,13 @@ impl GlobalArgs {
     /// Returns these options with the user's enrollment as the context.
     #[must_use]
     pub fn enrolled(&self) -> Self {
+        self.with_context(ENROLLED.into())
+    }
+
+    #[must_use]
+    pub fn with_context(&self, context: PathBuf) -> Self {
         Self {
-            context: Some(ENROLLED.into()),
+            context: Some(context),
             ..self.clone()
         }
     }

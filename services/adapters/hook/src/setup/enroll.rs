@@ -21,7 +21,7 @@ use super::{
     switches,
     verify::{own_principal, verify},
 };
-use crate::{Options, Program, preset::SKILL};
+use crate::{Options, Program, preset::SKILL, projects};
 
 #[derive(Debug, clap::Args)]
 pub struct EnrollArgs {
@@ -43,6 +43,13 @@ pub struct EnrollArgs {
     options: Options,
     #[command(flatten)]
     environment: Environment,
+}
+
+impl EnrollArgs {
+    /// Returns whether it needs the control plane that the global options select.
+    pub const fn uses_context(&self) -> bool {
+        !self.remove && self.url.is_none()
+    }
 }
 
 /// What enrollment does for one agent.
@@ -114,6 +121,9 @@ pub async fn run(args: EnrollArgs, global: &GlobalArgs) -> Result<(), Failure> {
     for change in &changes {
         change.edit.save()?;
     }
+    for enrolled in [&previous, &enrollment] {
+        projects::add(&store, &enrolled.context_file(&store)?)?;
+    }
     report_obstacles(&changes, screen)?;
     let report = json!({ "url": url, "principal": api.principal, "agents": reports });
     screen.print_result(&report, || {
@@ -165,6 +175,7 @@ fn remove(args: &EnrollArgs, global: &GlobalArgs) -> Result<(), Failure> {
     }
     if removes_credential {
         Enrollment::Absent.write(&store)?;
+        projects::remove_all(&store);
         if changes.iter().any(|it| it.managed.is_some()) {
             let text = "managed settings block their agents' calls until you enroll again";
             screen.note("warning", text);

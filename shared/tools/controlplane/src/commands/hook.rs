@@ -10,6 +10,7 @@ use std::process::ExitCode;
 
 use client::failure::Failure;
 use hook::{Options, Program, allow, explain, handle, setup};
+use local::up::background::START_TIMEOUT;
 use terminal::session::GlobalArgs;
 
 #[derive(Debug, clap::Subcommand)]
@@ -50,6 +51,11 @@ pub enum Command {
 }
 
 pub async fn run(command: Command, global: &GlobalArgs) -> Result<ExitCode, Failure> {
+    if matches!(command, Command::Install(_) | Command::Report(_))
+        || matches!(&command, Command::Enroll(args) if args.uses_context())
+    {
+        Box::pin(crate::on_demand::start(global, START_TIMEOUT)).await?;
+    }
     match command {
         Command::Report(args) => report::report(args, global).await?,
         Command::Install(args) => install::install(args, global).await?,
@@ -88,6 +94,8 @@ async fn start_and_handle(
     global: &GlobalArgs,
 ) -> ExitCode {
     // If the start fails, the hook finds the control plane unreachable, and blocks the call.
-    let _ = Box::pin(crate::on_demand::start(global, hook::START_TIMEOUT)).await;
-    handle(program, has_user, options, global).await
+    let start = async |selected: &GlobalArgs| {
+        let _ = Box::pin(crate::on_demand::start(selected, hook::START_TIMEOUT)).await;
+    };
+    Box::pin(handle(program, has_user, options, global, start)).await
 }

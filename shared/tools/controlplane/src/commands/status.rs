@@ -155,7 +155,11 @@ pub async fn run(global: &GlobalArgs) -> Result<(), Failure> {
         workspace: api.workspace.to_string(),
         ungoverned: saved
             .as_ref()
-            .map(|it| ungoverned_servers(&it.status.file, global))
+            .map(|it| {
+                let mut lines = ungoverned_servers(&it.status.file, global);
+                lines.extend(hook::projects::warning(global));
+                lines
+            })
             .unwrap_or_default(),
         other_project: other_project(saved.as_ref(), global),
         project: saved.map(|it| it.current(&data, bundle)),
