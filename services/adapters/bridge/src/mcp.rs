@@ -415,7 +415,10 @@ impl Server {
             }
             error
         })?;
-        if !is_signed(tool.as_ref(), mcp_action) || !self.changed.lock().await.is_empty() {
+        if connection.take_new_list().await
+            || !is_signed(tool.as_ref(), mcp_action)
+            || !self.changed.lock().await.is_empty()
+        {
             self.compare_tools(&connection).await;
         }
         Ok((connection, tool))

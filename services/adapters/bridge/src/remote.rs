@@ -87,7 +87,7 @@ impl Connection {
 
     /// Names the files and variables that its headers and query parameters are read from, if there are any.
     pub fn secret_sources(&self) -> Option<String> {
-        let sources = self.source.secret_sources();
+        let sources = Vec::from_iter(self.source.secret_sources());
         (!sources.is_empty()).then(|| sources.join(" or "))
     }
 

@@ -78,6 +78,8 @@ pub struct ListedTool {
 struct ToolListCache {
     tools: BTreeMap<String, ListedTool>,
     fetched_at: Instant,
+    /// Whether no call has compared it with the signed tools yet.
+    is_new: bool,
 }
 
 impl McpConnection {
@@ -205,6 +207,11 @@ impl McpConnection {
         Ok(listed.tools.get(name).cloned())
     }
 
+    /// Returns true once for each list that the server has sent.
+    pub(super) async fn take_new_list(&self) -> bool {
+        std::mem::take(&mut self.tool_cache.lock().await.is_new)
+    }
+
     /// Closes the connection and stops the child process, if any. If calls are still using the connection, it
     /// closes when they finish.
     pub async fn close(self) {
@@ -227,6 +234,7 @@ impl ToolListCache {
         Self {
             tools: tools.collect(),
             fetched_at: Instant::now(),
+            is_new: true,
         }
     }
 }

@@ -39,8 +39,8 @@ pub enum Phase {
     Starting,
     /// It is tried until it starts.
     Down,
-    /// It starts, but has stopped during a call. Only an answered call shows that it works.
-    Crashed,
+    /// It may start, but has stopped during a call, or lacked a client's variable. Only an answered call shows that it works.
+    CallFailed,
 }
 
 /// A start that is reported as slow. If it is abandoned, the server is tried again like any that has failed.
@@ -92,7 +92,7 @@ impl Health {
             attempt.await
         };
         match &opened {
-            Ok(_) => self.recover(|it| it != Phase::Crashed),
+            Ok(_) => self.recover(|it| it != Phase::CallFailed),
             Err(OpenError::RateLimited(_)) => {}
             Err(error) => self.fail(endpoint, status(endpoint, error), Phase::Down),
         }
@@ -108,7 +108,7 @@ impl Health {
         reply: &Reply,
     ) {
         let Reply::Error(failure) = reply else {
-            return self.recover(|it| it == Phase::Crashed);
+            return self.recover(|it| it == Phase::CallFailed);
         };
         let code = StepError::parse(&failure.code);
         if matches!(
@@ -132,11 +132,20 @@ impl Health {
             self.fail(
                 endpoint,
                 ToolStatus::because(ToolState::Failed, reason),
-                Phase::Crashed,
+                Phase::CallFailed,
             );
         } else if matches!(code, Some(StepError::ToolFailed | StepError::ToolRefused)) {
-            self.recover(|it| it == Phase::Crashed);
+            self.recover(|it| it == Phase::CallFailed);
         }
+    }
+
+    /// Records that the server cannot be started or reached with a client's values.
+    pub fn record_unsent(&self, endpoint: &Endpoint, cause: &str) {
+        let status = ToolStatus::because(
+            ToolState::Failed,
+            format!("its last call was not sent: {cause}"),
+        );
+        self.fail(endpoint, status, Phase::CallFailed);
     }
 
     fn recover(&self, is_over: impl Fn(Phase) -> bool) {

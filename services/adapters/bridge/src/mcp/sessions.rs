@@ -188,7 +188,12 @@ impl SessionPool {
                 .await;
         };
         let client = requester.and_then(|it| it.local_client.as_ref());
-        let server = clients.server(client).map_err(not_startable)?;
+        let server = clients.server(client).inspect_err(|cause| {
+            if client.is_some_and(|it| !clients.has_exited(it)) {
+                self.health.record_unsent(&self.endpoint, cause);
+            }
+        });
+        let server = server.map_err(not_startable)?;
         if !self.lock().contains_key(&owner) {
             // The server of a client that has restarted may still hold a port or a lock.
             self.close_abandoned().await;

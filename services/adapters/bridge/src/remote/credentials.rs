@@ -1,5 +1,7 @@
 //! The credentials of a request, from files, variables, OAuth servers and the credential store.
 
+use std::collections::BTreeSet;
+
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use outbound::{Options, secret::Setting};
 use outbound_auth::{Secrets, oauth::TokenProvider};
@@ -133,11 +135,14 @@ impl CredentialSource {
         Ok(credentials)
     }
 
-    pub fn secret_sources(&self) -> Vec<String> {
+    pub fn secret_sources(&self) -> BTreeSet<String> {
         let describe = |setting: &Setting| match setting {
             Setting::File(it) => Some(format!("`{}`", it.file.display())),
             Setting::Variable(it) => Some(format!("the variable `{}`", it.variable)),
-            Setting::Text(_) | Setting::Held(_) => None,
+            Setting::Held(_) => {
+                Some("the MCP client's variable, and restart that client".to_owned())
+            }
+            Setting::Text(_) => None,
         };
         let settings = self
             .remote

@@ -86,7 +86,9 @@ impl InheritingTool {
 impl LocalClients for InheritingTool {
     fn server(&self, client: Option<&Fingerprint>) -> Result<McpServer, String> {
         if let Some((clients, id)) = self.common.clients.as_ref().zip(client) {
-            return self.server_for(clients.read(id)?);
+            let server = self.server_for(clients.read(id)?);
+            return server
+                .map_err(|it| it.replace("this process", "the MCP client, and restart that"));
         }
         let entry = self.entry.entry(&self.name, &self.common.root);
         entry.server_without_client().map_err(|it| it.message)
