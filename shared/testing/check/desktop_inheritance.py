@@ -19,6 +19,7 @@ from harness import expect
 from tools import WITHIN_S, Agent, options
 
 MAIL_TOKEN = "mail-2718281828"
+PATTERN = "./mail/*.{eml,mbox}"
 REVOKED_KEY = "key-1618033988"
 SHELL_SECRET = "shell-1414213562"
 
@@ -67,6 +68,7 @@ class Inheritance(Developer):
         file = self.project / ".mcp.json"
         servers = json.loads(file.read_text())["mcpServers"]
         servers["mail"]["env"]["KEY"] = "${MAIL_TOKEN}"
+        servers["mail"]["env"]["PATTERN"] = PATTERN
         url = f"http://127.0.0.1:{remote.server_port}/mcp"
         servers["remote"] = {
             "type": "http",
@@ -104,6 +106,7 @@ class Inheritance(Developer):
         names = [it for it in (*shell, "AWS_PROFILE") if it in found["shop"]]
         expect(names == ["OWN_TOKEN"], "the server has the wrong variables", str(names))
         expect(found["mail"]["KEY"] == MAIL_TOKEN, "a reference does not have the client's value")
+        expect(found["mail"]["PATTERN"] == PATTERN, "a relative value has changed", found["mail"]["PATTERN"])
         files = [it for it in (self.home / ".local").rglob("*") if it.is_file()]
         leaks = [it for it in files if any(value.encode() in it.read_bytes() for value in (MAIL_TOKEN, SHELL_SECRET))]
         expect(not leaks, "a client's value is stored as plain text", str(leaks))
@@ -228,6 +231,8 @@ class Inheritance(Developer):
         expect(self.seen(agent, "mail")["environment"]["KEY"] == MAIL_TOKEN, "the server lacks the client's token")
         agent.close()
         expect("`MAIL_TOKEN` is not set" in self.call("mail"), "the missing token is not reported")
+        advice = "set it for the MCP client"
+        self.until(lambda: advice in self.run("controlplane", "status"), "`status` to report the missing token")
         self.run("controlplane", "replay", "--all")
 
 

@@ -197,32 +197,57 @@ class Week(Developer):
             expect(self.switch("switch", "--quiet", branch) == "applied", f"`{branch}` needs a third confirmation")
 
     def hook(self, tool: str, **arguments: str) -> str:
-        """Returns the hook's objection to a call of Claude Code."""
-        event = {"hook_event_name": "PreToolUse", "session_id": "1", "tool_use_id": tool, "cwd": str(self.project)}
-        event |= {"permission_mode": "default", "tool_name": tool}
-        command = ["controlplane", "hook", "claude-code", "--wait", "0"]
+        """Returns the hook's objection to a call of Claude Code. Each folder has its own session."""
+        event = {"hook_event_name": "PreToolUse", "session_id": self.root.name, "cwd": str(self.root)}
+        event |= {"permission_mode": "default", "tool_name": tool, "tool_use_id": tool}
+        command = ["controlplane", "--context", "@enrolled", "hook", "claude-code", "--wait", "0"]
         text = json.dumps(event | {"tool_input": arguments})
         done = subprocess.run(
             command, input=text, cwd=self.root, env=self.env, capture_output=True, text=True, check=False
         )
         return done.stderr if done.returncode else done.stdout
 
+    def enroll(self) -> None:
+        self.run("controlplane", "hook", "install")
+        self.run("controlplane", "hook", "enroll", "claude-code", "--yes")
+
     def add_the_hook(self) -> None:
+        self.enroll()
         writes = '  - { ask: "*", only: writes }\n'
         self.commit_rule("rules:\n", f"rules:\n  - deny: coding/fetch\n{writes}")
         self.switch("status")
-        self.run("controlplane", "hook", "install")
         self.interrupt_background()
         for tool in ("mcp__shop__stock", "mcp__shop__wait_for_result"):
             expect(not (text := self.hook(tool)), f"the hook takes `{tool}` for a write", text)
         expect("rule 1" in self.hook("WebFetch", url="https://example.com"), "an earlier rule misses the hook")
         expect("rule 2" in self.hook("Bash", command="ls"), "a command does not count as a write")
+        self.hook("Bash", command="pwd")
+        self.until(lambda: "2 calls are waiting" in self.notifications.read_text(), "a notification of both calls")
         self.run("controlplane", "execution", "cancel", "--skill", "coding", "--status", "blocked", "--yes")
         self.commit_rule(
             writes, f"  - {{ allow: coding/*, when: {{ effect: [inspect, build, change, history] }} }}\n{writes}"
         )
         self.confirm_edit()
         expect(not (text := self.hook("Bash", command="ls")), "the recommended rule does not let `ls` run", text)
+
+    def add_a_project(self) -> None:
+        self.root = blog = self.home / "blog"
+        blog.mkdir()
+        (blog / "controlplane.yaml").write_text("rules:\n  - { deny: coding/shell, when: { command: ls } }\n")
+        self.launch()
+        expect("hook uses another" in self.run("controlplane", "status"), "`status` implies that the rule applies")
+        self.enroll()
+        expect("rule 1 denies" in self.hook("Bash", command="ls"), "the second project's rule does not apply")
+        self.interrupt()
+
+        self.root = self.project
+        self.interrupt_background()
+        (self.project / "controlplane.yaml").unlink()
+        expect(not (text := self.hook("Bash", command="ls")), "the first project has lost its hook", text)
+        expect("rule 1" in self.hook("WebFetch", url="https://example.com"), "the first project has lost its rules")
+        expect("ungoverned" not in (text := self.run("controlplane", "status")), "`status` warns without cause", text)
+        self.switch("restore", ".")
+        self.run("controlplane", "hook", "enroll", "--remove", "--yes")
 
     def copy(self) -> None:
         self.root = self.home / "copy"
@@ -243,8 +268,13 @@ class Week(Developer):
         subprocess.run(
             ["controlplane", "check"], cwd=self.root, env=self.env, capture_output=True, timeout=WITHIN_S, check=False
         )
-        (self.root / ".control-plane-private/shop.argument").write_text(PASSWORD)
+        for name in ("shop.argument", "shop.p"):
+            shutil.copy(self.project / ".control-plane-private" / name, self.root / ".control-plane-private")
         expect(not self.git("status", "--porcelain"), "git would get the secret of a clone")
+        self.launch()
+        self.git("clean", "-fdx")
+        expect("read with" in self.call("shop", "customers"), "`git clean` has deleted a clone's data")
+        self.interrupt()
         self.root = self.project
 
     def rename(self) -> None:
@@ -282,6 +312,7 @@ def main() -> int:
             ("it starts without its project file, which `init` restores", week.lose_the_project_file),
             ("a branch is confirmed once, unless it undoes a restriction", week.switch_branches),
             ("the hook starts it, and leaves a governed call to its own rules", week.add_the_hook),
+            ("each project keeps its own rules for the hook, even without its file", week.add_a_project),
             ("a copy and a worktree get their own control plane", week.copy),
             ("a project that is renamed while it runs starts again", week.rename),
             ("`down` keeps it stopped, and the servers work without it", week.leave),

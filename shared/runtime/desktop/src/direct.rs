@@ -79,6 +79,12 @@ pub(crate) fn fields(launch: &Launch, client: Client) -> Result<Fields, String> 
 }
 
 fn value(client: Client, text: &str) -> Result<String, String> {
+    if let Some((literal, rest)) = text
+        .strip_prefix("${literal:")
+        .and_then(|it| it.split_once('}'))
+    {
+        return Ok(format!("{literal}{}", value(client, rest)?));
+    }
     if text.contains("${file:") {
         return Err(
             "it has a secret, which must not be written to a file that git may get".to_owned(),

@@ -30,6 +30,13 @@ class Developer(Check):
         self.root = self.project = home / "shop"
         (self.project / "src").mkdir(parents=True)
         self.log = home / "up.log"
+        self.notifications = home / "notifications"
+        self.notifications.touch()
+        notifier = home / "bin/notify-send"
+        notifier.parent.mkdir(exist_ok=True)
+        notifier.write_text(f'#!/bin/sh\necho "$@" >>"{self.notifications}"\n')
+        notifier.chmod(0o755)
+        self.env["PATH"] = f"{notifier.parent}:{self.env['PATH']}"
 
     def add_server(self, name: str, *arguments: str) -> None:
         file = self.project / ".mcp.json"

@@ -451,11 +451,20 @@ pub fn describe<'a>(items: impl IntoIterator<Item = &'a Item<'a>>, site: Site<'_
 /// Describes the enabled servers that the clients use without the control plane of a project file, and the files that
 /// cannot be checked.
 pub fn ungoverned(file: &Path, site: Site<'_>) -> Result<Vec<String>, Failure> {
-    let existing = Source::read(file)?.parse()?.0.tools;
+    // Without the file, its last version is in effect, and has the tools that the entries point at.
+    let is_missing = !file.exists();
+    let existing = if is_missing {
+        Tools::new()
+    } else {
+        Source::read(file)?.parse()?.0.tools
+    };
     let found = Found::at(site);
     let adoption = Adoption::of(&found, &existing, site.root);
-    let items = adoption.items.iter();
-    let mut lines = describe(items.filter(|it| it.outcome != Outcome::Disabled), site);
+    let is_shown = |it: &&Item<'_>| {
+        it.outcome != Outcome::Disabled
+            && !(is_missing && matches!(it.outcome, Outcome::Dangling(_)))
+    };
+    let mut lines = describe(adoption.items.iter().filter(is_shown), site);
     lines.extend(found.unreadable.iter().map(|it| it.failure.chain()));
     Ok(lines)
 }

@@ -8,7 +8,10 @@ use std::{
 use anyhow::Context as _;
 use client::failure::Failure;
 use contracts::{bundle::Bundle, canonical::Digest, ids::SkillKey};
-use desktop::{directories::Directories, project_home::links};
+use desktop::{
+    directories::Directories,
+    project_home::{ProjectHome, links},
+};
 use serde::{Deserialize, Serialize};
 
 use crate::{
@@ -202,6 +205,9 @@ impl Project {
             .iter()
             .any(|it| it.starts_with(&directory))
         {
+            if let Some(home) = std::env::home_dir().filter(|_home| !directory.exists()) {
+                let _ = ProjectHome::claim(&self.root, Some(&Directories::from_environment(&home)));
+            }
             let _ = client::secrets::create_private_directory(&self.root);
         }
     }

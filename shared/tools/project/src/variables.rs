@@ -1,4 +1,4 @@
-//! References in strings: `${NAME}`, `${NAME:-default}` and `${file:PATH}`.
+//! References in strings: `${NAME}`, `${NAME:-default}`, `${file:PATH}` and `${literal:TEXT}`.
 
 use std::{
     collections::BTreeMap,
@@ -12,6 +12,9 @@ use url::Url;
 use crate::clients::secrets;
 
 const HIDDEN: &str = "[secret]";
+
+/// Begins the name of a reference that stands for its own text.
+pub(crate) const LITERAL: &str = "literal:";
 
 /// It is also a valid address, so that a whole `url` can be a variable.
 const PLACEHOLDER: &str = "https://unset.invalid";
@@ -98,6 +101,9 @@ impl<'a> Reference<'a> {
     /// Returns the prefix and the reference as one setting, after checking that it can be read.
     fn setting(&self, scope: Scope<'_>) -> Result<Setting, String> {
         let prefix = self.prefix.to_owned();
+        if let Some(text) = self.name.strip_prefix(LITERAL) {
+            return Ok(Setting::Text(prefix + text));
+        }
         let (name, mut default) = match self.name.split_once(":-") {
             Some((name, default)) => (name, Some(default)),
             None => (self.name, None),
@@ -153,7 +159,7 @@ pub(crate) fn names(mut text: &str) -> Vec<&str> {
                 .name
                 .split(":-")
                 .next()
-                .filter(|it| !it.starts_with("file:")),
+                .filter(|it| !it.starts_with("file:") && !it.starts_with(LITERAL)),
         );
         text = reference.rest;
     }

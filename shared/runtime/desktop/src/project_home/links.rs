@@ -51,19 +51,20 @@ fn original_home(root: &Path) -> Option<PathBuf> {
 
 /// Returns the project that keeps this data directory in its home.
 pub fn project_of(data: &Path) -> Option<PathBuf> {
-    let project = Record::read(data.parent()?)?.path;
-    (data.ends_with(DATA_DIRECTORY) && project.join(PROJECT_FILE).is_file()).then_some(project)
+    let owner = Record::read(data.parent()?)?;
+    let is_there = owner.path.join(PROJECT_FILE).is_file()
+        || Record::of(&owner.path).is_ok_and(|it| it.is_same_directory(&owner));
+    (data.ends_with(DATA_DIRECTORY) && is_there).then_some(owner.path)
 }
 
-/// Returns whether the data directory in `root` is a link into that project's own home.
-pub fn has_own_data(root: &Path) -> bool {
-    let linked = home_behind(&root.join(DATA_DIRECTORY));
-    linked.is_some_and(|(_, owner)| Record::of(root).is_ok_and(|it| it.is_same_directory(&owner)))
+/// Returns whether `init` has created a project in this directory. Its links and its file may be missing.
+pub fn has_home(root: &Path, directories: &Directories) -> bool {
+    ProjectHome::find(root, Some(directories)).is_ok_and(|it| it.keeps_files())
 }
 
 impl ProjectHome {
     /// Like [`Self::find`], for a command that writes the project's data. A project that was moved to another disk gets its
-    /// home back. A copy or a worktree gets its own, with the secrets but without the log.
+    /// home back. A copy or a worktree gets its own, with the secrets but without the log. A clone gets an empty one.
     pub fn claim(root: &Path, directories: Option<&Directories>) -> anyhow::Result<Self> {
         let mut home = Self::find(root, directories)?;
         let linked = NAMES.iter().find_map(|it| home_behind(&root.join(it)));
@@ -76,6 +77,8 @@ impl ProjectHome {
                     .and_then(|it| Self::find(&it, directories).ok());
                 if let Some(main) = main.filter(Self::keeps_files) {
                     home.separate_from(&main.directory)?;
+                } else if is_clone(root) {
+                    home.keep_files()?;
                 }
             }
             None => {}
@@ -168,6 +171,13 @@ fn home_behind(link: &Path) -> Option<(PathBuf, Record)> {
     let target = link.read_link().ok()?;
     let mut candidates = target.ancestors().skip(1).take(2);
     candidates.find_map(|it| Some((it.to_owned(), Record::read(it)?)))
+}
+
+/// Recognizes the clone of a project that `init` has created by the lines that [`ignore`] adds.
+fn is_clone(root: &Path) -> bool {
+    let text = fs::read_to_string(root.join(".gitignore")).unwrap_or_default();
+    let is_listed = |name: &&str| text.lines().any(|it| it.strip_prefix('/') == Some(name));
+    NAMES.iter().all(is_listed)
 }
 
 /// Git sees a link as a file, so neither a file inside it nor a pattern that ends with `/` hides it.

@@ -46,6 +46,14 @@ const ABANDONMENT_INTERVAL: Duration = Duration::from_secs(1);
 
 const ERROR_LINES_MAX: usize = 12;
 
+/// What a notification and a browser need.
+const DESKTOP_VARIABLES: [&str; 4] = [
+    "DISPLAY",
+    "WAYLAND_DISPLAY",
+    "DBUS_SESSION_BUS_ADDRESS",
+    "XDG_RUNTIME_DIR",
+];
+
 /// The control plane in a project's default data directory.
 pub struct LocalProject {
     root: PathBuf,
@@ -62,12 +70,16 @@ impl LocalProject {
     pub fn with_data(data: &Path, global: &GlobalArgs) -> Option<Self> {
         let data = std::path::absolute(data).ok()?;
         let root = links::project_of(&data).or_else(|| data.parent()?.canonicalize().ok())?;
+        let directories = global.home().map(Directories::from_environment);
         // A branch can lack the file. Its last version then stays in effect.
-        let is_project = root.join(project::FILE_NAME).is_file() || links::has_own_data(&root);
+        let is_project = root.join(project::FILE_NAME).is_file()
+            || directories
+                .as_ref()
+                .is_some_and(|it| links::has_home(&root, it));
         (data.ends_with(DATA_DIRECTORY) && is_project).then(|| Self {
             data: root.join(DATA_DIRECTORY),
             root,
-            directories: global.home().map(Directories::from_environment),
+            directories,
         })
     }
 
@@ -112,7 +124,11 @@ impl LocalProject {
         };
         let nats_server = args.nats_server.as_deref().map(std::path::absolute);
         self.set_start(Some(&Start {
-            search_path: search_path(),
+            search_path: variable("PATH"),
+            desktop: DESKTOP_VARIABLES
+                .into_iter()
+                .filter_map(|it| Some((it.to_owned(), variable(it)?)))
+                .collect(),
             nats_server: nats_server.transpose()?,
             options,
         }))
@@ -202,6 +218,7 @@ impl LocalProject {
             command.env_remove(name);
         }
         command.envs(start.search_path.iter().map(|it| ("PATH", it)));
+        command.envs(start.desktop.iter().filter(|it| variable(it.0).is_none()));
         command
             .stdin(Stdio::null())
             .stdout(log.try_clone()?)
@@ -278,10 +295,10 @@ fn open_private(path: &Path) -> anyhow::Result<File> {
 
 #[expect(
     clippy::disallowed_methods,
-    reason = "a later start needs this shell's programs"
+    reason = "a later start needs this shell's programs and desktop"
 )]
-fn search_path() -> Option<String> {
-    std::env::var("PATH").ok()
+fn variable(name: &str) -> Option<String> {
+    std::env::var(name).ok()
 }
 
 /// Lists the variables with which the starting process could change the options of `up`.

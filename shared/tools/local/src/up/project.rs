@@ -213,7 +213,7 @@ impl<'a> Reloader<'a> {
                 withdrawn.unwrap_or_else(|failure| self.screen.failure(&failure));
             }
             if !self.runner.applied_tools().is_empty() {
-                self.report("the file is missing, so its last version stays in effect");
+                self.report("the file is missing, so its last version stays in effect; `controlplane init` restores it");
             }
             return None;
         }

@@ -15,7 +15,7 @@ use crate::{
     PRIVATE_DIRECTORY,
     file::{CommandLine, Text, Tool},
     tools::{is_filesystem_server, join_words},
-    variables::{Reference, has_reference, is_secret},
+    variables::{LITERAL, Reference, has_reference, is_secret},
 };
 
 /// The length up to which a password of lowercase letters is probably a default, such as `postgres`.
@@ -44,7 +44,7 @@ impl Converter<'_> {
             } => Tool {
                 command: Some(self.server_command(words)?),
                 directory: directory.as_ref().map(|it| self.path(it)),
-                env: self.table(environment),
+                env: self.environment(environment),
                 env_file: environment_file.as_ref().map(|it| self.path(it)),
                 ..Tool::default()
             },
@@ -94,6 +94,11 @@ impl Converter<'_> {
                 "`{}` got its folders from the client, and now has the project's directory: list others in its `command`",
                 self.key
             ));
+        } else if words.iter().any(|it| is_filesystem_server(it)) {
+            self.notes.push(format!(
+                "`{}` now keeps the folders in its `command`, which a client with roots, such as Claude Code, replaced with its own",
+                self.key
+            ));
         }
         if let Some(word) = words.iter().skip(1).find(|it| it.starts_with("~/"))
             && !words.iter().any(|it| is_filesystem_server(it))
@@ -135,6 +140,20 @@ impl Converter<'_> {
         let convert =
             |(name, it): (&String, &String)| (name.clone(), Text::String(self.value(name, it)));
         values.iter().map(convert).collect()
+    }
+
+    /// A client passes a relative path as it is, and its server may not resolve it against the project.
+    fn environment(&mut self, values: &BTreeMap<String, String>) -> BTreeMap<String, Text> {
+        let mut converted = self.table(values);
+        for (written, value) in values.values().zip(converted.values_mut()) {
+            let text = value.to_string();
+            if (written.starts_with("./") || written.starts_with("../")) && text.starts_with('.') {
+                let (literal, rest) =
+                    text.split_at(text.find(['$', '{', '}']).unwrap_or(text.len()));
+                *value = Text::String(format!("${{{LITERAL}{literal}}}{rest}"));
+            }
+        }
+        converted
     }
 
     fn path(&mut self, text: &str) -> String {

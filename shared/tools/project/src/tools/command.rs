@@ -82,6 +82,19 @@ impl Entry<'_> {
         }
     }
 
+    /// Returns whether a variable is passed as it is written, or as the client has it.
+    fn is_verbatim(&self, variable: &str) -> bool {
+        let written = self
+            .tool
+            .env
+            .get(variable)
+            .map(ToString::to_string)
+            .unwrap_or_default();
+        written
+            .strip_prefix("${")
+            .is_some_and(|it| it.starts_with(variables::LITERAL) || !self.tool.inherit.is_off())
+    }
+
     /// Skips words with a variable that is not set, so that rules can be checked without the server's secrets.
     pub fn paths(&self) -> Paths {
         let words = self.words().unwrap_or_default();
@@ -192,8 +205,10 @@ impl Entry<'_> {
             }
         }
         let mut environment = self.settings("env", &self.tool.env)?;
-        for setting in environment.values_mut() {
-            if let Setting::Text(value) = setting {
+        for (name, setting) in &mut environment {
+            if let Setting::Text(value) = setting
+                && !self.is_verbatim(name)
+            {
                 *value = self.resolve(value);
             }
         }

@@ -10,6 +10,7 @@ use anyhow::Context as _;
 use bridge::mcp::import::CALL_TIMEOUT_MS_DEFAULT;
 use client::failure::Failure;
 use desktop::{
+    clients::Client,
     configuration::{Configuration, Site},
     directories::Directories,
     project_home::ProjectHome,
@@ -53,6 +54,7 @@ struct Init<'a> {
     home: ProjectHome,
     /// Whether `up` is applying the project file.
     is_running: bool,
+    has_hook: bool,
 }
 
 pub fn run(args: &Args, global: &GlobalArgs) -> Result<(), Failure> {
@@ -87,6 +89,9 @@ pub fn run(args: &Args, global: &GlobalArgs) -> Result<(), Failure> {
     }
     let init = Init {
         is_running: super::is_supervised(global, &args.project.file),
+        has_hook: global
+            .context_store()
+            .is_ok_and(|it| it.enrollment().is_symlink()),
         args,
         screen: global.screen(),
         site,
@@ -147,7 +152,7 @@ impl Init<'_> {
             let file = file.display();
             match (source.is_some(), redirected.is_empty()) {
                 (false, _) => format!("\nNext: write your rules in {file}, run `controlplane up`, and restart your MCP client."),
-                (true, false) if self.is_running => "\nNext: confirm any new tools where `up` runs, and restart your MCP client.".to_owned(),
+                (true, false) if self.is_running => "\nNext: confirm any new tools with `controlplane approve`, and restart your MCP client.".to_owned(),
                 (true, false) => "\nNext: run `controlplane up`, and restart your MCP client.".to_owned(),
                 (true, true) if ungoverned.is_empty() => format!("{file} has every server that was found."),
                 (true, true) => "\nNo client's file was changed.".to_owned(),
@@ -327,6 +332,10 @@ impl Init<'_> {
             let text =
                 format!("all your projects use {file}, so this project's rules apply in them too");
             self.screen.note("note", &text);
+        }
+        if configuration.client == Client::VsCode {
+            let text = "a server can no longer use the editor's model: to allow that, add `sampling: true` to its tool";
+            self.screen.note("note", text);
         }
         for item in entries {
             if let Some(tool) = item.tool().filter(|it| it.as_str() != item.server.name) {

@@ -30,6 +30,9 @@ use crate::output::approval::render_brief;
 
 const BLOCKED_STEPS: &str = "/v1/events?type=execution.step.blocked";
 
+/// The page of the console that also lists the calls that wait for other approvers.
+const ALL_APPROVALS: &str = "/approvals?all";
+
 /// The number of an execution's waiting steps among which a new one is searched.
 const STEPS_MAX: u32 = 50;
 
@@ -37,8 +40,6 @@ const RETRY_AFTER: Duration = Duration::from_secs(5);
 
 /// The minimum time between two desktop notifications, so that a burst of calls causes at most two.
 const NOTIFICATION_INTERVAL: Duration = Duration::from_secs(10);
-
-const TITLE: &str = "A call is waiting for approval";
 
 struct Announcer<'a> {
     context: &'a Context,
@@ -62,6 +63,7 @@ pub async fn run(context: &Context, global: &GlobalArgs, is_in_background: bool)
         notified_at: None,
         notifications: Default::default(),
     };
+    announcer.remind().await;
     let mut has_warned = false;
     loop {
         if let Err(failure) = announcer.follow().await
@@ -77,8 +79,19 @@ pub async fn run(context: &Context, global: &GlobalArgs, is_in_background: bool)
 }
 
 impl Announcer<'_> {
+    /// Announces the calls that have waited since before this start. `follow` reports a failure.
+    async fn remind(&mut self) {
+        let Ok(api) = admin(self.context) else { return };
+        let Some(waiting) = oldest(&api).await else {
+            return;
+        };
+        if let Some(item) = waiting.items.first().filter(|it| !is_edit(it)) {
+            self.announce(item, &api);
+        }
+    }
+
     async fn follow(&mut self) -> Result<(), Failure> {
-        let api = Api::new(self.context, Role::Admin.as_str(), ApiTransport::Http)?;
+        let api = admin(self.context)?;
         let mut feed = Feed::endless(&api, BLOCKED_STEPS.to_owned(), false);
         let mut last = None;
         while let Some(event) = feed.next().await? {
@@ -127,7 +140,12 @@ impl Announcer<'_> {
         let mut notification = JoinSet::new();
         notification.spawn(async move {
             sleep_until(due).await;
-            notify(tool, context, page).await;
+            if !notify(tool, context, page).await {
+                screen.note(
+                    "warning",
+                    "the desktop notification has failed, so check `controlplane status`",
+                );
+            }
         });
         self.notifications.swap(0, 1);
         self.notifications[1] = notification;
@@ -142,8 +160,25 @@ fn is_edit(item: &ApprovalSummary) -> bool {
     is_built_in && item.step_id.as_str() == "edit"
 }
 
-/// Without a desktop, the line in the terminal remains.
-async fn notify(tool: String, context: Context, page: String) {
+fn admin(context: &Context) -> Result<Api, Failure> {
+    Api::new(context, Role::Admin.as_str(), ApiTransport::Http)
+}
+
+/// Returns the call that has waited longest, and the number of all.
+async fn oldest(api: &Api) -> Option<ListOutput> {
+    let input = json!({ "all": true, "limit": 1 });
+    api.call(OperationName::ApprovalList, &input).await.ok()
+}
+
+/// Returns false if the desktop has rejected the notification. Without one, the line in the terminal remains.
+async fn notify(mut tool: String, context: Context, mut page: String) -> bool {
+    let waiting = async { oldest(&admin(&context).ok()?).await };
+    let mut title = "A call is waiting for approval".to_owned();
+    if let Some(total) = waiting.await.map(|it| it.total).filter(|it| *it > 1) {
+        title = format!("{total} calls are waiting for approval");
+        tool = format!("{tool}, and {} more", total - 1);
+        ALL_APPROVALS.clone_into(&mut page);
+    }
     if cfg!(target_os = "macos") {
         let script = [
             "on run argv",
@@ -151,28 +186,29 @@ async fn notify(tool: String, context: Context, page: String) {
             "end run",
         ];
         let mut arguments: Vec<_> = script.into_iter().flat_map(|it| ["-e", it]).collect();
-        arguments.extend([TITLE, &tool]);
-        output_of("osascript", &arguments).await;
-        return;
+        arguments.extend([title.as_str(), &tool]);
+        return output_of("osascript", &arguments)
+            .await
+            .is_none_or(|it| it.status.success());
     }
-    match output_of(
+    let mut output = output_of(
         "notify-send",
-        &["--action=default=Open", "--", TITLE, &tool],
+        &["--action=default=Open", "--", &title, &tool],
     )
-    .await
+    .await;
+    if output
+        .as_ref()
+        .is_some_and(|it| it.stdout.starts_with(b"default"))
     {
-        Some(output) if output.stdout.starts_with(b"default") => {
-            // The browser may have no session yet.
-            let link = crate::owner_link::owner_link(&context).await;
-            let link = link.map(|it| it.replacen('#', &format!("?next={page}#"), 1));
-            browser::open(&link.unwrap_or_else(|| format!("{}{page}", context.url)));
-        }
+        // The browser may have no session yet.
+        let link = crate::owner_link::owner_link(&context).await;
+        let link = link.map(|it| it.replacen('#', &format!("?next={page}#"), 1));
+        browser::open(&link.unwrap_or_else(|| format!("{}{page}", context.url)));
+    } else if output.as_ref().is_some_and(|it| !it.status.success()) {
         // Versions before 0.7.10 have no actions.
-        Some(output) if !output.status.success() => {
-            output_of("notify-send", &["--", TITLE, &tool]).await;
-        }
-        Some(_) | None => {}
+        output = output_of("notify-send", &["--", &title, &tool]).await;
     }
+    output.is_none_or(|it| it.status.success())
 }
 
 async fn output_of(program: &str, arguments: &[&str]) -> Option<Output> {

@@ -114,7 +114,7 @@ impl Target {
         );
         screen.note("link", &pending.link);
         let remedy = if answer::is_possible() {
-            "paste its address here"
+            "paste its address here; to skip this server, type `skip`"
         } else {
             "request its address with `curl` on this machine"
         };
@@ -124,6 +124,7 @@ impl Target {
         );
         let query = timeout(LINK_LIFETIME, receive(&pending, redirects, screen)).await;
         let query = query.map_err(|_| self.failure("the link has expired: try again"))?;
+        let query = query.ok_or_else(|| self.failure("it was skipped"))?;
         shared
             .finish(pending, &query)
             .await
@@ -151,12 +152,13 @@ fn routes(redirects: mpsc::Sender<Redirect>) -> Router {
     Router::new().route(CALLBACK_PATH, get(callback))
 }
 
-/// Returns the query string of the sign-in's redirect. Other requests do not end the wait, because any web page can send one.
+/// Returns the query string of the sign-in's redirect, or `None` if the user skips it. Other requests do not end the wait,
+/// because any web page can send one.
 async fn receive(
     pending: &PendingSignIn,
     mut redirects: mpsc::Receiver<Redirect>,
     screen: Screen,
-) -> String {
+) -> Option<String> {
     loop {
         tokio::select! {
             Some((query, reply)) = redirects.recv() => {
@@ -164,7 +166,7 @@ async fn receive(
                 // Sending fails only if the browser has disconnected.
                 let _ = reply.send(is_match);
                 if is_match {
-                    return query;
+                    return Some(query);
                 }
             }
             line = answer::read_line() => {
@@ -172,7 +174,8 @@ async fn receive(
                 // The link has the same state as its redirect.
                 let url = url.filter(|it| it.path() == CALLBACK_PATH);
                 match url.as_ref().and_then(Url::query) {
-                    Some(query) if pending.matches(query) => return query.to_owned(),
+                    Some(query) if pending.matches(query) => return Some(query.to_owned()),
+                    None if line.trim() == "skip" => return None,
                     Some(_) | None => screen.note(TOPIC, "paste the whole address of the browser's last page"),
                 }
             }

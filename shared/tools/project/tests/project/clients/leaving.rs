@@ -18,7 +18,7 @@ fn a_clone_gets_its_servers_back_from_the_project_file() {
         ),
         (
             ".mcp.json",
-            json!({ "mcpServers": { "a": { "type": "sse", "url": "https://example.com/sse" } } }),
+            json!({ "mcpServers": { "a": { "type": "sse", "url": "https://example.com/sse" }, "b": local("./*.{a,b}", ".") } }),
         ),
         (
             ".cursor/mcp.json",
