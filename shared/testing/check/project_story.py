@@ -258,7 +258,7 @@ class Story(Check):
         expect(all("not-for-git" not in it.read_text() for it in tracked), "a secret is in git")
         self.run("controlplane", "check", "--locked")
         self.launch()
-        is_named = ".control-plane-private/everything.API_TOKEN" in self.log.read_text()
+        is_named = str((self.root / ".control-plane-private").resolve() / "everything.API_TOKEN") in self.log.read_text()
         expect(is_named, "the missing secret is not named", self.log.read_text())
         self.call_once("memory", "read_graph")
         shutil.copytree(first / ".control-plane-private", self.root / ".control-plane-private", dirs_exist_ok=True)

@@ -7,11 +7,9 @@ use contracts::bundle::{Bundle, HOOK_COMMANDS_BYTES_MAX};
 use serde::Serialize;
 use shell::knowledge::Knowledge;
 
-pub use rules::coding::SKILL;
+pub use rules::coding::{ACTIONS, SKILL, VERSION};
 
 pub const POLICY_FILE: &str = "coding.cedar";
-pub const VERSION: &str = "1.2.0";
-pub const ACTIONS: &str = include_str!("preset/actions.json");
 pub const SETTINGS: &str = include_str!("preset/bundle.json");
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, clap::ValueEnum)]

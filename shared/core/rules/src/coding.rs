@@ -1,4 +1,4 @@
-//! Warns where a rule for `"*"` has an unexpected effect on coding agents, whose hook is a skill like any other.
+//! The skill through which the hook governs coding agents, and the unexpected effects that a rule for `"*"` has on it.
 
 use contracts::{
     bundle::{ALL_TOOLS, Bundle},
@@ -7,8 +7,11 @@ use contracts::{
 
 use crate::{compile::rule_problem, outdated::written, problem::Problem, scope::split};
 
-/// The skill of the hook.
 pub const SKILL: &str = "coding";
+pub const VERSION: &str = "1.2.0";
+
+/// The skill's metadata.
+pub const ACTIONS: &str = include_str!("coding/actions.json");
 
 const STOPS_ROUTINE_WORK: &str = "it also stops a coding agent's routine work, because even `ls` counts as a write: to let that \
     run, add `- { allow: coding/*, when: { effect: [inspect, build, change, history] } }` above it";

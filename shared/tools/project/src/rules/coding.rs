@@ -1,8 +1,7 @@
 //! Lets a file name the hook's skill before it is installed. A clone needs a running control plane for `hook install`.
 
 use contracts::{manifest::SkillMetadata, operations::action::ActionSummary};
-use hook::preset::{ACTIONS, SKILL, VERSION};
-use rules::coding::is_named_by;
+use rules::coding::{ACTIONS, SKILL, VERSION, is_named_by};
 
 use crate::{file::ProjectFile, plan::summary, workspace::Workspace};
 
