@@ -41,9 +41,9 @@ use crate::output::rules;
 
 pub async fn run(mut args: Args, global: &GlobalArgs) -> Result<(), Failure> {
     let screen = global.screen();
-    if let Some(root) =
-        enclosing_project().filter(|_root| args.change_nothing() && !args.data.exists())
-    {
+    // A script expects a control plane in its own directory.
+    let is_plain = io::stdin().is_terminal() && args.change_nothing() && !args.data.exists();
+    if let Some(root) = enclosing_project().filter(|_root| is_plain) {
         screen.note("project", &root.display().to_string());
         std::env::set_current_dir(root).map_err(anyhow::Error::new)?;
     }
