@@ -14,7 +14,7 @@ from typing import Any
 
 from desktop.developer import Developer
 from harness import expect
-from tools import WITHIN_S, options
+from tools import HERE, WITHIN_S, options
 
 PASSWORD = "not-for-git-3141592653"
 OTHER_PASSWORD = "S3cret!pw"
@@ -284,6 +284,19 @@ class Week(Developer):
         self.expect_stock("notes")
         self.run("controlplane", "replay", "--all")
 
+    def stop_after_an_approval(self) -> None:
+        (self.project / "late.silent").touch()
+        file = self.project / "controlplane.yaml"
+        entry = json.dumps({"command": [sys.executable, str(HERE / "desktop/shop.py"), "late"]})
+        file.write_text(file.read_text().replace("tools:\n", f"tools:\n  late: {entry}\n", 1))
+        [request] = self.until(lambda: self.command("status")["approvals"]["items"], "the edit's confirmation")
+        self.run("controlplane", "approve", request["executionId"], "--yes")
+        self.until(lambda: self.command("log", request["executionId"])["outcome"] == "done", "the approval")
+        self.interrupt_background()
+        (self.project / "late.silent").unlink()
+        expect(self.switch("status") == "applied", "the approved edit needs a second confirmation")
+        expect("late" in self.run("controlplane", "skill", "list"), "the approved server is not installed")
+
     def leave(self) -> None:
         expect(self.command("down")["wasRunning"], "`down` has found no control plane")
         self.expect_stopped("after `down`")
@@ -315,6 +328,7 @@ def main() -> int:
             ("each project keeps its own rules for the hook, even without its file", week.add_a_project),
             ("a copy and a worktree get their own control plane", week.copy),
             ("a project that is renamed while it runs starts again", week.rename),
+            ("an approved edit is applied after a stop", week.stop_after_an_approval),
             ("`down` keeps it stopped, and the servers work without it", week.leave),
         ]
         return week.play(parts)

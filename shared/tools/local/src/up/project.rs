@@ -4,6 +4,7 @@
 //! * [`pinning`]: lists the tools of new servers; [`sign_in`]: signs in to those that require it
 //! * [`prepared`]: everything that an edit needs, checked before anything changes
 //! * `confirmation`: asks a person before an edit loosens anything; `answer`: reads their answer in the terminal
+//! * `request`: keeps a confirmation across a stop
 //! * `branches`: the versions that were confirmed on other branches
 //! * [`host`]: the local key and tokens; `relocation`: a project after a restore
 //! * [`unavailable`]: the tools that failed at the first start
@@ -18,6 +19,7 @@ pub mod host;
 pub mod pinning;
 pub mod prepared;
 pub(super) mod relocation;
+mod request;
 pub(super) mod schedules;
 pub mod sign_in;
 mod startup;
@@ -38,6 +40,7 @@ use client::{
 };
 use contracts::{
     bundle::Bundle,
+    ids::ExecutionId,
     position::{Positions, StreamId},
     registry::Role,
 };
@@ -60,6 +63,7 @@ use self::{
     confirmation::{Confirmations, Decision},
     host::LocalHost,
     prepared::Prepared,
+    request::Request,
     startup::watched_paths,
     status::{State, Status},
     watch::Watch,
@@ -109,6 +113,8 @@ pub struct Reloader<'a> {
     admin: Api,
     submitter: Api,
     confirmations: Confirmations,
+    /// The request whose edit the last run did not finish.
+    interrupted: Option<Request>,
     runner: &'a LocalRunner<'a>,
     gateway: Handle,
     watch: Watch,
@@ -144,6 +150,7 @@ impl<'a> Reloader<'a> {
             admin: api(Role::Admin)?,
             submitter: api(Role::Submitter)?,
             confirmations: Confirmations::new(api(Role::Submitter)?, api(Role::Approver)?, screen),
+            interrupted: Request::read(directory.root()),
             runner,
             gateway: plane.gateway.clone(),
             watch: startup.watch.clone(),
@@ -227,6 +234,7 @@ impl<'a> Reloader<'a> {
                 return Some(plan);
             }
             Err(Interruption::Postponed | Interruption::Superseded) => {
+                self.save_status(State::Reading, "");
                 self.reload_after = Some(Duration::ZERO);
             }
             Err(Interruption::Declined(cause)) => {
@@ -330,11 +338,12 @@ impl<'a> Reloader<'a> {
         // The first start of a project lists nothing.
         let mut is_listed = workspace.bundle.project.is_none() && consent != Consent::Ask;
         let undescribed = pinning::describe_edited_code(project, &workspace, self.screen).await;
+        let mut approved = None;
         if project.unpinned().next().is_some() || !undescribed.is_empty() {
             self.restrict(project).await;
             // Pinning runs the server's command.
-            self.confirm(&changes::before_pinning(project, &workspace), consent)
-                .await?;
+            let changes = changes::before_pinning(project, &workspace);
+            approved = self.confirm(project, &changes, consent).await?;
             is_listed |= consent == Consent::Ask;
             consent = Consent::Given;
             // A sign-in can take minutes, and must not delay the next edit.
@@ -358,6 +367,10 @@ impl<'a> Reloader<'a> {
         let version = Version::of(project, &prepared.plan);
         let undoes = is_outdated && !prepared.plan.changes.is_empty();
         let data = self.directory.root();
+        if let Some(request) = approved {
+            // The approval also covers what the servers have listed.
+            Request::new(request, project, &prepared.plan.changes).save(data)?;
+        }
         let branches = Branches::read(data);
         let is_known = !self.is_replaced
             && stranded(project, &workspace).is_empty()
@@ -366,7 +379,8 @@ impl<'a> Reloader<'a> {
             && consent != Consent::Given
         {
             self.restrict(project).await;
-            self.confirm(&prepared.plan.changes, consent).await?;
+            self.confirm(project, &prepared.plan.changes, consent)
+                .await?;
             is_listed = true;
             workspace = self.refreshed(&workspace).await?;
             let current = self.prepare(project, &workspace)?;
@@ -383,6 +397,8 @@ impl<'a> Reloader<'a> {
         unavailable::save(project, data)?;
         self.apply(project, &workspace, &prepared).await?;
         Applied::save(data, project, planned, None)?;
+        Request::remove(data);
+        self.interrupted = None;
         branches.save(version, data)?;
         status::save_text(data, &project.source)?;
         relocation::finish(self.directory)?;
@@ -427,13 +443,28 @@ impl<'a> Reloader<'a> {
         )
     }
 
-    async fn confirm(&mut self, changes: &[Change], consent: Consent) -> Result<(), Interruption> {
+    /// Returns the request that was approved, if one was needed.
+    async fn confirm(
+        &mut self,
+        project: &Project,
+        changes: &[Change],
+        consent: Consent,
+    ) -> Result<Option<ExecutionId>, Interruption> {
         match consent {
-            Consent::Given => return Ok(()),
+            Consent::Given => return Ok(None),
             Consent::AskLater => return Err(Interruption::Postponed),
             Consent::Ask => {}
         }
         self.list(changes);
+        if let Some(earlier) = self.interrupted.take()
+            && earlier.covers(project, changes)
+            && self.confirmations.was_approved(earlier.execution).await?
+        {
+            self.screen
+                .note(TOPIC, "this edit was confirmed before the last stop");
+            self.is_restricted = false;
+            return Ok(Some(earlier.execution));
+        }
         if self.is_restricted {
             self.screen.note(TOPIC, restrictions::IN_EFFECT);
         }
@@ -446,6 +477,7 @@ impl<'a> Reloader<'a> {
             self.screen.note("warning", &warning);
         }
         let request = self.confirmations.request(&self.file, changes).await?;
+        Request::new(request, project, changes).save(self.directory.root())?;
         self.save_status(
             State::Waiting,
             &format!(
@@ -461,7 +493,7 @@ impl<'a> Reloader<'a> {
             Decision::Confirmed => {
                 self.is_restricted = false;
                 self.save_status(State::Reading, "");
-                Ok(())
+                Ok(Some(request))
             }
             Decision::Declined(cause) => Err(Interruption::Declined(cause)),
         }

@@ -34,7 +34,7 @@ pub struct Confirmations {
     requester: Api,
     approver: Api,
     screen: Screen,
-    /// The log position of the last request.
+    /// The log position of the last request, or of its end.
     position: Option<Positions>,
 }
 
@@ -49,7 +49,7 @@ impl Confirmations {
     }
 
     /// Cancels the requests for earlier edits, including those of an earlier run, because nothing waits for them.
-    pub async fn withdraw(&self) -> Result<(), Failure> {
+    pub async fn withdraw(&mut self) -> Result<(), Failure> {
         let api = &self.requester;
         let unfinished = [
             Status::Received,
@@ -77,7 +77,11 @@ impl Confirmations {
                 .await
             {
                 // It has finished in the meantime.
-                Err(failure) if failure.status() == Some(409) => {}
+                Err(failure) if failure.status() == Some(409) => {
+                    let mut feed = Feed::for_execution(api, request.execution_id);
+                    while feed.next().await?.is_some() {}
+                    self.position = feed.position();
+                }
                 cancelled => drop(cancelled?),
             }
         }
@@ -143,6 +147,15 @@ impl Confirmations {
         Ok(Decision::Declined(
             self.failure_message(request, position).await?,
         ))
+    }
+
+    /// Returns whether someone has approved a request that nothing waits for.
+    pub async fn was_approved(&self, request: ExecutionId) -> Result<bool, Failure> {
+        match calls::execution(&self.requester, request, self.position.clone()).await {
+            Ok(found) => Ok(found.execution.status == Status::Completed),
+            Err(failure) if matches!(failure.status(), Some(404 | 410)) => Ok(false),
+            Err(failure) => Err(failure),
+        }
     }
 
     fn ask(&self, request: ExecutionId) {
