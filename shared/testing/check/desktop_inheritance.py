@@ -149,6 +149,9 @@ class Inheritance(Developer):
             submitted = json.load(response)
         query = ("execution", "get", submitted["executionId"], "--at-least", submitted["position"])
         self.until(lambda: "no longer available" in json.dumps(self.command(*query)), "the call to be refused")
+        self.until(
+            lambda: "A retry would fail" in self.run("controlplane", "log", submitted["executionId"]), "the advice"
+        )
         local.close()
 
     def reach_a_remote_server(self) -> None:
@@ -201,6 +204,21 @@ class Inheritance(Developer):
             expect(f"the profile is {profile}" in text, "a client has received another's result", text)
             agent.close()
 
+    def start_slowly_for_exited_clients(self) -> None:
+        starts = self.home / "starts"
+        profiles = ["north", "south", "west"]
+        agents = [self.client("shop", AWS_PROFILE=it, SLOW_STARTS=str(starts)) for it in profiles]
+        for agent in agents:
+            agent.ask("surroundings")
+        self.until(lambda: self.command("status")["approvals"]["total"] == len(agents), "the calls to wait")
+        requests = [it["executionId"] for it in self.command("status")["approvals"]["items"]]
+        for agent in agents:
+            agent.process.kill()
+        for request in requests:
+            self.run("controlplane", "approve", request, "--yes")
+        self.until(lambda: all(self.command("log", it)["outcome"] == "done" for it in requests), "the calls")
+        expect(sorted(starts.read_text().split()) == profiles, "a server has started again", starts.read_text())
+
     def keep_an_unknown_outcome(self) -> None:
         file = self.project / "controlplane.yaml"
         write = "  shop:\n    overrides: { stock: { effect: write, risk: low } }\n"
@@ -251,6 +269,7 @@ def main() -> int:
             ("a server follows its client out of the project", story.follow_the_client),
             ("a call that is approved after a reboot keeps its client's account", story.approve_after_a_reboot),
             ("identical calls for different accounts stay apart", story.keep_identical_calls_apart),
+            ("a slow server starts once for a client that has exited", story.start_slowly_for_exited_clients),
             ("other variables do not repeat a call with an unknown outcome", story.keep_an_unknown_outcome),
         ])  # fmt: skip
 

@@ -166,7 +166,12 @@ impl Server {
                     deadline,
                     progress,
                 )
-                .await?;
+                .await
+                .inspect_err(|failure| {
+                    if failure.code == StepError::ToolJustReady.as_str() {
+                        lease.expect_resend();
+                    }
+                })?;
             if let Reply::Error(failure) = &mut response.reply {
                 failure.message = lease.session.endpoint.redact(&failure.message);
                 turn.end_with_failure();

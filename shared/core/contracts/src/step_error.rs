@@ -98,6 +98,8 @@ step_errors! {
     CredentialsUnavailable = "CREDENTIALS_UNAVAILABLE", NotDone, Transient;
     /// The user's connection has expired or is unknown to the bridge. The step waits until the user connects again.
     ConnectionExpired = "CONNECTION_EXPIRED", NotDone, Transient;
+    /// The variables of the local client that made the call were deleted, or were not in the restored backup.
+    ClientExpired = "CLIENT_EXPIRED", NotDone, Permanent;
     /// Connecting or authenticating took longer than [`crate::hold::START_WINDOW`].
     ToolJustReady = "TOOL_JUST_READY", NotDone, Transient;
     NotServed = "NOT_SERVED", NotDone, Permanent;

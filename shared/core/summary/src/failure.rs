@@ -111,6 +111,10 @@ fn describe(code: &str) -> (&'static str, Message) {
         E::InvalidRequest | E::InvalidInputs | E::InvalidInput => ("The inputs are invalid", Quote),
         E::PathRedirected => ("A path leads to a folder with other rules", Omit),
         E::CredentialsUnavailable => ("The tool's credentials are not available", Omit),
+        E::ClientExpired => (
+            "The variables of the MCP client that made the call are no longer available",
+            Omit,
+        ),
         E::ConnectionExpired => ("The user must connect their account again", Omit),
         E::ToolUnauthorized => ("The tool did not accept its credentials", Omit),
         E::ToolUnreachable | E::ApiUnreachable => ("The tool could not be reached", Omit),

@@ -103,6 +103,10 @@ pub fn for_call(
             },
             "The tool reported an error. Before you retry, check whether it had changed anything, and whether the agent has repeated the call.",
         ),
+        (Outcome::Failed, _) if is_alone && error == Some(StepError::ClientExpired) => (
+            Action::Investigate,
+            "A retry would fail in the same way. If the call is still needed, repeat it from the client.",
+        ),
         (Outcome::Failed | Outcome::Expired, Action::Resolve) if is_alone && was_collected => (
             Action::Investigate,
             "The call had no effect. The agent has received the failure and may have repeated the call, so check its later calls before you retry.",

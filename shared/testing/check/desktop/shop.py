@@ -2,7 +2,8 @@
 
 In its working directory, the file `ARGUMENT.broken` makes it crash, `ARGUMENT.silent` delays its start,
 `ARGUMENT.upgraded` adds a hint to its tools, and `ARGUMENT.changed` changes their descriptions. With
-`ARGUMENT.crashing` or the variable `EXIT_IN_CALL`, it exits instead of answering a call.
+`ARGUMENT.crashing` or the variable `EXIT_IN_CALL`, it exits instead of answering a call. With the variable
+`SLOW_STARTS`, it appends its profile to that file, and takes longer to start than a call waits for it.
 """
 
 import json
@@ -68,6 +69,10 @@ if Path(f"{NAME}.broken").exists():
     sys.exit("ImportError: no module named tablelib")
 while Path(f"{NAME}.silent").exists():
     time.sleep(0.1)
+if "SLOW_STARTS" in os.environ:
+    with Path(os.environ["SLOW_STARTS"]).open("a") as starts:
+        print(os.environ["AWS_PROFILE"], file=starts)
+    time.sleep(2)
 for line in sys.stdin:
     request = json.loads(line)
     if "id" in request and "method" in request:

@@ -33,9 +33,6 @@ const KEPT_FOR: Duration = Duration::from_hours(7 * 24);
 const SEALED: &str = "sealed";
 const LOCK: &str = "lock";
 
-const EXPIRED: &str =
-    "the variables of the client that made it are no longer available: repeat it from the client";
-
 /// The clients of the control plane in a data directory.
 #[derive(Debug, Clone)]
 pub struct Clients {
@@ -73,12 +70,9 @@ impl Clients {
         let _ = fs::remove_dir_all(&self.directory);
     }
 
-    pub fn read(&self, id: &Fingerprint) -> Result<LocalClient, String> {
-        let open = || {
-            let text = fs::read_to_string(self.file(id, SEALED)).ok()?;
-            self.seal().ok()?.open(Purpose::LocalClient, &text)
-        };
-        open().ok_or_else(|| EXPIRED.to_owned())
+    pub fn read(&self, id: &Fingerprint) -> Option<LocalClient> {
+        let text = fs::read_to_string(self.file(id, SEALED)).ok()?;
+        self.seal().ok()?.open(Purpose::LocalClient, &text)
     }
 
     /// Identifies this process's values. It includes the key, so that a reader of the log cannot guess a variable.

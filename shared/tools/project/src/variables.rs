@@ -65,6 +65,8 @@ pub enum Values<'a> {
     Process,
     /// A client's environment. This process supplies a variable that it lacks, unless the reference has a default.
     Client(&'a BTreeMap<String, String>),
+    /// This process's environment, as a server would inherit it.
+    Inherited(&'a BTreeMap<String, String>),
     /// Like `Process`, but a missing variable gets a placeholder, because a client may supply it later.
     Deferred,
 }
@@ -111,7 +113,7 @@ impl<'a> Reference<'a> {
         let with_prefix = |text: &str| Setting::Text(format!("{}{text}", self.prefix));
         let file = name.strip_prefix("file:");
         match scope.values {
-            Values::Client(values) if file.is_none() => {
+            Values::Client(values) | Values::Inherited(values) if file.is_none() => {
                 if let Some(value) = values.get(name).filter(|it| !it.is_empty()).cloned() {
                     return Ok(Setting::Held(HeldSecret { value, prefix }));
                 }
@@ -120,7 +122,7 @@ impl<'a> Reference<'a> {
                 }
             }
             Values::Deferred if file.is_none() => default = default.or(Some(PLACEHOLDER)),
-            Values::Process | Values::Client(_) | Values::Deferred => {}
+            Values::Process | Values::Client(_) | Values::Inherited(_) | Values::Deferred => {}
         }
         let setting = match file {
             Some(file) => Setting::File(SecretFile {
@@ -135,6 +137,11 @@ impl<'a> Reference<'a> {
         match (setting.read_value(), default) {
             (Ok(_), _) => Ok(setting),
             (Err(_), Some(default)) => Ok(with_prefix(default)),
+            (Err(_), None) if file.is_none() && matches!(scope.values, Values::Client(_)) => {
+                Err(format!(
+                    "the environment variable `{name}` is not set, or is empty: set it for the MCP client, and restart that"
+                ))
+            }
             (Err(error), None) => Err(error.to_string()),
         }
     }

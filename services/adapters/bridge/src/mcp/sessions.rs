@@ -26,7 +26,7 @@ use super::{
     connection::McpConnection,
     endpoint::{Endpoint, Kind},
     health::Health,
-    local_clients::LocalClients,
+    local_clients::{LocalClients, Unstartable},
     open_error::OpenError,
     selection::{Loss, Markers},
     session_state::SessionState,
@@ -52,6 +52,9 @@ const EVICTION_INTERVAL_MIN: Duration = Duration::from_secs(1);
 
 /// How often sessions are checked for a client that has exited, which another process can only be polled for.
 const EXIT_CHECK_INTERVAL: Duration = Duration::from_secs(5);
+
+const CLIENT_EXPIRED: &str = "the call was not sent, because the variables of the client that made it are no longer \
+                              available: repeat it from the client";
 
 /// Limits how many processes start at once. Otherwise, those of many new requesters compete for the CPU until all of
 /// them time out, and again on each retry.
@@ -82,6 +85,8 @@ struct Entry {
     /// The client whose exit ends the session.
     client: Option<Fingerprint>,
     calls: usize,
+    /// Whether the last call only started the server, and is about to be sent again.
+    expects_resend: bool,
     last_used: Instant,
     /// The executions that wait for approval in this session, and until when they can.
     kept: BTreeMap<ExecutionId, Instant>,
@@ -161,6 +166,7 @@ impl SessionPool {
             session: Arc::new(session),
             client,
             calls: 0,
+            expects_resend: false,
             last_used: Instant::now(),
             kept: BTreeMap::new(),
         }
@@ -188,12 +194,18 @@ impl SessionPool {
                 .await;
         };
         let client = requester.and_then(|it| it.local_client.as_ref());
-        let server = clients.server(client).inspect_err(|cause| {
-            if client.is_some_and(|it| !clients.has_exited(it)) {
-                self.health.record_unsent(&self.endpoint, cause);
+        let server = match clients.server(client) {
+            Ok(server) => server,
+            Err(Unstartable::ClientExpired) => {
+                return Err(Failure::of(StepError::ClientExpired, CLIENT_EXPIRED));
             }
-        });
-        let server = server.map_err(not_startable)?;
+            Err(Unstartable::Incomplete(cause)) => {
+                if client.is_some_and(|it| !clients.has_exited(it)) {
+                    self.health.record_unsent(&self.endpoint, &cause);
+                }
+                return Err(not_startable(cause));
+            }
+        };
         if !self.lock().contains_key(&owner) {
             // The server of a client that has restarted may still hold a port or a lock.
             self.close_abandoned().await;
@@ -228,6 +240,7 @@ impl SessionPool {
                 unreachable!("it has just been added");
             };
             entry.calls += 1;
+            entry.expects_resend = false;
             Lease {
                 session: Arc::clone(&entry.session),
                 pool: self,
@@ -290,7 +303,9 @@ impl SessionPool {
     async fn close_abandoned(&self) {
         let Some(clients) = &self.clients else { return };
         let is_abandoned = |entry: &Entry| {
-            entry.idle_for().is_some()
+            entry
+                .idle_for()
+                .is_some_and(|it| !entry.expects_resend || it >= REPLACEABLE_AFTER)
                 && entry
                     .client
                     .as_ref()
@@ -403,14 +418,27 @@ impl Entry {
     }
 }
 
-impl Drop for Lease<'_> {
-    fn drop(&mut self) {
+impl Lease<'_> {
+    /// Keeps a server that was slow to start until its call is sent again, even if its client has exited.
+    pub fn expect_resend(&self) {
+        self.update(|entry| entry.expects_resend = true);
+    }
+
+    fn update(&self, change: impl FnOnce(&mut Entry)) {
         if let Some(entry) = self.pool.lock().get_mut(&self.owner)
             && Arc::ptr_eq(&entry.session, &self.session)
         {
+            change(entry);
+        }
+    }
+}
+
+impl Drop for Lease<'_> {
+    fn drop(&mut self) {
+        self.update(|entry| {
             entry.calls -= 1;
             entry.last_used = Instant::now();
-        }
+        });
     }
 }
 

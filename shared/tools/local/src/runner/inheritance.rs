@@ -5,7 +5,10 @@ use std::{
     sync::{Arc, Mutex, MutexGuard, PoisonError},
 };
 
-use bridge::{file::McpServer, mcp::local_clients::LocalClients};
+use bridge::{
+    file::McpServer,
+    mcp::local_clients::{LocalClients, Unstartable},
+};
 use contracts::ids::{Fingerprint, SkillKey};
 use project::tools::{
     inheritance::{LocalClient, Withheld},
@@ -84,14 +87,15 @@ impl InheritingTool {
 }
 
 impl LocalClients for InheritingTool {
-    fn server(&self, client: Option<&Fingerprint>) -> Result<McpServer, String> {
+    fn server(&self, client: Option<&Fingerprint>) -> Result<McpServer, Unstartable> {
         if let Some((clients, id)) = self.common.clients.as_ref().zip(client) {
-            let server = self.server_for(clients.read(id)?);
-            return server
-                .map_err(|it| it.replace("this process", "the MCP client, and restart that"));
+            let values = clients.read(id).ok_or(Unstartable::ClientExpired)?;
+            return self.server_for(values).map_err(Unstartable::Incomplete);
         }
         let entry = self.entry.entry(&self.name, &self.common.root);
-        entry.server_without_client().map_err(|it| it.message)
+        entry
+            .server_without_client()
+            .map_err(|it| Unstartable::Incomplete(it.message))
     }
 
     fn server_for_listing(&self) -> Result<McpServer, String> {

@@ -62,6 +62,9 @@ pub struct LocalClient {
     pub environment: BTreeMap<String, String>,
     pub roots: Vec<Root>,
     pub directory: Option<PathBuf>,
+    /// False if this process's own values stand in for a client's.
+    #[serde(default)]
+    pub is_parent: bool,
 }
 
 impl LocalClient {
@@ -79,6 +82,7 @@ impl LocalClient {
                 .collect(),
             roots: Vec::new(),
             directory: None,
+            is_parent: false,
         }
     }
 
@@ -87,6 +91,7 @@ impl LocalClient {
         Self {
             roots,
             directory: std::env::current_dir().ok(),
+            is_parent: true,
             ..Self::of_process()
         }
     }
@@ -196,10 +201,12 @@ impl Entry<'_> {
             return self.mcp_server();
         }
         let environment = &client.environment;
-        let entry = Entry {
-            values: Values::Client(environment),
-            ..*self
+        let values = if client.is_parent {
+            Values::Client(environment)
+        } else {
+            Values::Inherited(environment)
         };
+        let entry = Entry { values, ..*self };
         let mut server = entry.mcp_server()?;
         match &mut server {
             McpServer::Process(process) => {
