@@ -62,7 +62,7 @@ pub struct LocalClient {
     pub environment: BTreeMap<String, String>,
     pub roots: Vec<Root>,
     pub directory: Option<PathBuf>,
-    /// False if this process's own values stand in for a client's.
+    /// False if these are this process's own values instead of a client's.
     #[serde(default)]
     pub is_parent: bool,
 }
