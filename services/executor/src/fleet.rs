@@ -235,7 +235,7 @@ impl Fleet {
         }
     }
 
-    /// Wakes the executions that a lifted hold, a changed principal or a concurrency limit's timer may affect.
+    /// Wakes the executions that a lifted hold, a changed principal or policy, or a concurrency limit's timer may affect.
     fn wake_affected(self: &Arc<Self>, delivery: Delivery, wake: Wake) {
         let fleet = Arc::clone(self);
         let host = Arc::clone(&self.host);
@@ -251,6 +251,8 @@ impl Fleet {
                         connections::wake_all(&host, &delivery, &wake).await?;
                     }
                     connections::delete_ended(&host, &wake).await
+                } else if wake.aggregate.kind() == AggregateKind::Policy {
+                    voters::wake_all(&host, &delivery, workspace).await
                 } else {
                     lifting::wake_all(&host, &delivery).await
                 }

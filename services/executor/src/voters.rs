@@ -1,5 +1,5 @@
-//! Wakes the executions that have unused votes when a principal is revoked or changed, so that lapsed votes
-//! disappear from their approval requests.
+//! Wakes the executions that have unused votes or wait for a team when a principal or the policy changes, so that their
+//! approval requests show the current approvers and votes.
 //!
 //! This uses the same protocol as [`crate::lifting`], with the timer [`VOTER_CHANGED`].
 

@@ -8,7 +8,7 @@ use contracts::{
     facts::Actor,
     ids::{ExecutionId, PrincipalId},
     operations::access::Access,
-    problem::Problem,
+    problem::{Code, Problem},
     registry::OperationName,
     subject::AggregateId,
 };
@@ -87,9 +87,28 @@ impl Call<'_> {
     /// Returns the actor of a command. The input may specify another principal if the caller is allowed to act for
     /// others.
     pub fn resolve_actor(&self, named: Option<&PrincipalId>) -> Result<Actor, Problem> {
-        self.intake
+        let actor = self
+            .intake
             .authenticator
-            .resolve_actor(self.principal, named)
+            .resolve_actor(self.principal, named)?;
+        self.require_linked(actor.id.as_str())?;
+        Ok(actor)
+    }
+
+    /// Fails if the caller is a channel, and `name` is neither that channel nor one of its people.
+    pub fn require_linked(&self, name: &str) -> Result<(), Problem> {
+        let caller = self.actor().id.as_str();
+        if name == caller {
+            return Ok(());
+        }
+        let catalogue = self.intake.host.catalogue.unconfirmed();
+        let policy = catalogue.active_policy(&self.principal.workspace);
+        let linked = policy.and_then(|it| it.bundle.linked_to(caller));
+        if linked.is_none_or(|mut all| all.any(|it| it == name)) {
+            return Ok(());
+        }
+        let detail = format!("`{caller}` can act only for its `users` and its `guest`");
+        Err(Problem::new(Code::ActorMismatch, detail))
     }
 
     /// Returns the catalog, confirmed no earlier than the arrival of the request.

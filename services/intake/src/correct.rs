@@ -11,7 +11,7 @@ use serde_json::Value;
 
 use crate::{
     call::Call,
-    execution::{commit_on_existing, missing_event_error, status},
+    execution::{commit_vote, missing_event_error, status},
 };
 
 pub(crate) async fn correct(
@@ -39,7 +39,7 @@ pub(crate) async fn correct(
         plan_hash: None,
         inputs_digest: input.inputs_digest,
     };
-    let history = commit_on_existing(call, execution_id, |state, now| {
+    let history = commit_vote(call, execution_id, &ballot, |state, now| {
         intake::correct(state, &ballot, &inputs, &reason, &catalogue, now)
     })
     .await?;

@@ -102,7 +102,7 @@ pub(crate) async fn approve(
     };
     check_approver_keeps_grant(call, &ballot.by).await?;
     let note = input.note.as_deref();
-    let history = commit_on_existing(call, input.execution_id, |state, now| {
+    let history = commit_vote(call, input.execution_id, &ballot, |state, now| {
         intake::approve(state, &ballot, note, now)
     })
     .await?;
@@ -154,7 +154,7 @@ pub(crate) async fn reject(call: &Call<'_>, input: RejectInput) -> Result<Reject
         plan_hash: input.plan_hash,
         inputs_digest: input.inputs_digest,
     };
-    let history = commit_on_existing(call, input.execution_id, |state, now| {
+    let history = commit_vote(call, input.execution_id, &ballot, |state, now| {
         intake::reject(state, &ballot, &input.reason, now)
     })
     .await?;
@@ -189,6 +189,42 @@ pub(crate) async fn cancel(call: &Call<'_>, input: CancelInput) -> Result<Cancel
         cancelled_at: cancelled_at(&history)?,
         position: Some(history.position()),
     })
+}
+
+/// Decides a vote or a correction. If a team decides the step, its request must first reflect the current members.
+pub(crate) async fn commit_vote<D>(
+    call: &Call<'_>,
+    id: ExecutionId,
+    ballot: &Ballot,
+    decide: D,
+) -> Result<History<Execution>, Problem>
+where
+    D: Fn(&ExecutionState, Timestamp) -> Decision,
+{
+    let has_team = |state: &ExecutionState| state.team_request(&ballot.step).is_some();
+    let mut history = commit_on_existing(call, id, |state, now| {
+        if has_team(state) {
+            return Ok(Vec::new());
+        }
+        decide(state, now)
+    })
+    .await?;
+    if !history.state().valid_state().is_some_and(has_team) {
+        return Ok(history);
+    }
+    let catalogue = call.catalogue().await?;
+    let is_current = |history: &History<Execution>| {
+        let state = history.state().valid_state();
+        let waits = state.is_some_and(|it| it.awaits_team_change(&ballot.step, &catalogue));
+        (!waits).then_some(Ok(()))
+    };
+    let aggregate = call.execution(id);
+    let updated = call.outcome(&mut history, &aggregate, is_current).await;
+    updated.map_err(|_pending| {
+        let detail = "no vote was cast, because the executor has not recorded a change to the team yet: try again";
+        Problem::new(Code::ServiceUnavailable, detail)
+    })?;
+    commit_on_existing(call, id, decide).await
 }
 
 pub(crate) async fn commit_on_existing<D>(

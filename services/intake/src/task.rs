@@ -52,6 +52,10 @@ pub(crate) async fn open(call: &Call<'_>, input: OpenInput) -> Result<OpenOutput
     check_range("/lifetimeMs", input.lifetime_ms, LIFETIME_MS_MAX)?;
     check_steps(call, input.steps.as_deref().unwrap_or_default()).await?;
     let agent = find_agent(call, &input.agent_id).await?;
+    call.require_linked(agent.id.as_str())?;
+    if let Some(end_user) = &input.end_user {
+        call.require_linked(end_user.trim())?;
+    }
     let hook = hook_settings(call).await?;
     let task_id = TaskId::of(call.intake.host.ambient.ordered_uuid());
     let token = new_token(call, task_id);
@@ -124,6 +128,7 @@ pub(crate) async fn open_subtask(
     }
     let own_agent = access.agent().ok_or_else(not_found)?;
     let agent = find_agent(call, input.agent_id.as_ref().unwrap_or(&own_agent.id)).await?;
+    call.require_linked(agent.id.as_str())?;
     let token = new_token(call, task_id);
     let open = |history: &History<Task>, now| {
         let requested = SubtaskOpened {

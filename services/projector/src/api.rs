@@ -258,7 +258,8 @@ async fn handle_feed(
             let id = execution_id(&ids)?;
             let response = async {
                 ownership::require(api, principal, owner, id).await?;
-                feed::execution::watch(api, principal, id, after, progress, headers).await
+                let execution = (id, owner.is_some());
+                feed::execution::watch(api, principal, execution, after, progress, headers).await
             };
             let response = response.await;
             response.map_err(|rejection| attach_execution(rejection, Some(id)))
@@ -275,7 +276,7 @@ async fn handle_feed(
         }
         FeedName::Approvals => {
             request.finish()?;
-            let filter = feed::parameters::approval_filter(principal);
+            let filter = feed::parameters::approval_filter(principal, owner);
             feed::workspace::watch(api, principal, filter, after, headers).await
         }
     }

@@ -43,10 +43,10 @@ const PAGE_BYTES: u32 = 8192;
 
 /// The version of the projection logic that derives rows from events. Increment it whenever that logic changes.
 /// When a database is opened, rows from a different version are deleted and rebuilt from the log.
-const PROJECTION_VERSION: i64 = 23;
+const PROJECTION_VERSION: i64 = 24;
 
 /// The statements that delete every row whose content depends on [`PROJECTION_VERSION`].
-const CLEAR_STATEMENTS: [&str; 27] = [
+const CLEAR_STATEMENTS: [&str; 28] = [
     "DELETE FROM projection",
     "DELETE FROM erasures",
     "DELETE FROM erasure_queue",
@@ -64,6 +64,7 @@ const CLEAR_STATEMENTS: [&str; 27] = [
     "DELETE FROM records",
     "DELETE FROM approvals",
     "DELETE FROM approval_names",
+    "DELETE FROM audiences",
     "DELETE FROM effects",
     "DELETE FROM skills",
     "DELETE FROM policies",
@@ -284,6 +285,7 @@ fn migrations() -> Migrator {
         "0026_erasures",
         "0027_caller_requests",
         "0028_outcomes",
+        "0029_audiences",
     ];
     let migrations = (1..).zip(files).map(|(version, (name, sql))| {
         Migration::new(

@@ -21,6 +21,7 @@ use masking::SecretCollector;
 use summary::{Summaries, decisions::Decisions, payments::Payments};
 
 use crate::{
+    audience::Audience,
     database::rows::Requester,
     effects::{Effects, Sources},
     measures::Measures,
@@ -70,6 +71,7 @@ pub struct Fold {
     pub skills: BTreeSet<SkillKey>,
     /// The requester, once known from the events.
     pub requester: Option<Requester>,
+    pub audience: Audience,
     pub effects: Effects,
     pub progress: Progress,
     pub decisions: Decisions,
@@ -106,6 +108,7 @@ impl Fold {
                 secrets,
             };
             self.effects.apply(event, sources);
+            self.audience.apply(event, state);
             self.progress.apply(event);
             self.decisions.apply(event, state);
             self.measures.apply(event, state);
@@ -154,6 +157,7 @@ impl Fold {
             waiting: false,
             skills: BTreeSet::new(),
             requester: None,
+            audience: Audience::default(),
             effects: Effects::default(),
             progress: Progress::default(),
             decisions: Decisions::default(),

@@ -9,12 +9,13 @@
 //! * [`history`], [`folds`]: checking histories and folding them into states
 //! * [`effects`]: the effects and rejections that approvers are warned about
 //! * `comparisons`: records their number for Slack messages
+//! * `stranded`: reports the approval requests that nobody can approve
 //! * `interruption`: whether a task's call needed a person, for the statistics
 //! * [`database`]: the SQLite read model; `outdated`: replaces it after a restore or a missed erasure
 //! * `search_index`: lets an erasure search skip most of the log
 //! * [`excerpt`]: truncated inputs for lists
 //! * [`read_position`]: waiting for a log position
-//! * [`ownership`], [`payload_access`]: which executions and payloads a caller can see
+//! * [`audience`], [`ownership`], [`payload_access`]: which executions and payloads a caller can see
 //! * `secrets`: loads the secrets that views mask
 //! * [`limiter`]: concurrency limits
 //! * [`workers`]: whether a worker is connected for a skill; `check_ins`: the reports of runners and replicas
@@ -25,6 +26,7 @@
 //! * `outcomes`, `views`: what publishers and dashboards receive over NATS
 
 pub mod api;
+pub mod audience;
 mod check_ins;
 mod comparisons;
 pub mod console;
@@ -52,6 +54,7 @@ pub mod read_position;
 mod search_index;
 mod search_terms;
 mod secrets;
+mod stranded;
 mod summaries;
 mod views;
 pub mod workers;
@@ -121,7 +124,8 @@ pub async fn start(host: Arc<Host>, config: Config) -> anyhow::Result<Work> {
     let search_index = SearchIndex::new(signer.as_ref(), readers.clone(), filter_sender);
     let reader = Reader::new(readers, Arc::clone(&host.journal));
     let (queue, comparing) = comparisons::Queue::start(Arc::clone(&host), reader.clone());
-    let projection = projection.with_comparisons(queue);
+    let stranded = Arc::new(stranded::Changes::default());
+    let projection = projection.with_observers(queue, Arc::clone(&stranded));
     // It ends with the projection, which owns its queue.
     tokio::spawn(comparing);
     let index = Index {
@@ -175,6 +179,7 @@ pub async fn start(host: Arc<Host>, config: Config) -> anyhow::Result<Work> {
                     keeper.run(),
                     progress,
                     check_ins::serve(&api),
+                    stranded::report(&api, &stranded),
                     outcomes,
                     views
                 );

@@ -1,4 +1,4 @@
-//! Hides other principals' executions from a caller whose grant covers only its own.
+//! Hides an execution from a caller that is not in its audience, and whose grant covers only its own work.
 
 use auth::principals::Principal;
 use contracts::{
@@ -11,7 +11,8 @@ use contracts::{
 };
 use edge::access;
 
-use crate::{log, query_context::Api};
+use crate::database::read::audiences::Membership;
+use crate::{audience, log, query_context::Api};
 
 /// Returns the caller if `operation` shows it only its own work.
 pub fn limit(principal: &Principal, operation: OperationName) -> Option<&Actor> {
@@ -30,7 +31,7 @@ pub fn authorize_feed(principal: &Principal, grant: Grant) -> Result<Option<&Act
     }
 }
 
-/// Reports an execution as not found unless it belongs to `owner`. Without an owner, every execution passes.
+/// Reports an execution as not found unless `owner` is in its audience. Without an owner, every execution passes.
 pub async fn require(
     api: &Api,
     principal: &Principal,
@@ -50,6 +51,13 @@ pub async fn require(
     };
     if requester.as_ref().is_some_and(|it| owner.owns(it)) {
         return Ok(());
+    }
+    if !audience::members_of(owner).is_empty() {
+        // A notification can arrive before the read model has its request.
+        api.read_position.refresh().await;
+        if api.reader.membership(&aggregate, owner).await? > Some(Membership::Former) {
+            return Ok(());
+        }
     }
     access::note(Access {
         execution_id: Some(id),

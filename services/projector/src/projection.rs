@@ -109,7 +109,7 @@ struct Model {
     epoch: u64,
     position_sender: watch::Sender<Positions>,
     feeds: Arc<Feeds>,
-    comparisons: Option<comparisons::Queue>,
+    observers: Option<(comparisons::Queue, Arc<crate::stranded::Changes>)>,
     /// Whether anything was stored since the waiting executions were last counted.
     count_is_stale: bool,
     counted_at: Instant,
@@ -174,7 +174,7 @@ impl Projection {
             epoch,
             position_sender,
             feeds,
-            comparisons: None,
+            observers: None,
             count_is_stale: true,
             counted_at: Instant::now(),
         };
@@ -189,9 +189,13 @@ impl Projection {
         Ok((projection, positions))
     }
 
-    /// Queues each approval request once the read model contains it.
-    pub(crate) fn with_comparisons(mut self, queue: comparisons::Queue) -> Self {
-        self.model.comparisons = Some(queue);
+    /// Passes on approval requests, and the changes that affect them, once the read model contains them.
+    pub(crate) fn with_observers(
+        mut self,
+        comparisons: comparisons::Queue,
+        stranded: Arc<crate::stranded::Changes>,
+    ) -> Self {
+        self.model.observers = Some((comparisons, stranded));
         self
     }
 
@@ -352,8 +356,9 @@ impl Model {
         tracing::debug!(events = entries.len(), position = %self.reached, "stored");
         self.record_metrics(&entries);
         self.position_sender.send_replace(self.reached.clone());
-        if let Some(queue) = &mut self.comparisons {
-            queue.add_requests(&self.host, &entries);
+        if let Some((comparisons, stranded)) = &mut self.observers {
+            comparisons.add_requests(&self.host, &entries);
+            stranded.add(&entries);
         }
         self.feeds.publish(entries, states, before).await;
         Ok(BatchOutcome::Stored)

@@ -20,7 +20,7 @@ pub mod notice;
 pub mod overview;
 pub mod policy;
 pub mod principal;
-mod quorum;
+pub(crate) mod quorum;
 pub mod retention;
 pub mod schedule;
 mod similar;

@@ -5,7 +5,6 @@ use std::time::Duration;
 
 use auth::principals::Principal;
 use contracts::{
-    facts::Actor,
     ids::ExecutionId,
     operations::{execution::ExecutionSummary, summary::CallSummary},
     problem::Problem,
@@ -18,7 +17,7 @@ use summary::Summaries;
 
 use crate::{
     history, log,
-    payload_access::{PayloadAccess, Target},
+    payload_access::{PayloadReader, Target, Viewer},
     query_context::Api,
     secrets,
 };
@@ -32,18 +31,14 @@ const READ_TIMEOUT: Duration = Duration::from_secs(5);
 /// Returns the summaries of a loaded history, or `None` if it is corrupt.
 pub async fn of_history(
     api: &Api,
-    principal: &Principal,
+    reader: &PayloadReader,
     events: &[RecordedEvent],
-    target: Target<'_>,
 ) -> Result<Option<Summaries>, Problem> {
-    let mut summaries = derive(api, events).await?;
-    restrict(
-        principal,
-        history::requester(events),
-        target,
-        &mut summaries,
-    );
-    Ok(summaries)
+    // This also waits for the catalog that the events cite.
+    let secrets = secrets::of_history(api, events).await?;
+    let catalogue = api.host.catalogue.unconfirmed();
+    let summaries = Summaries::of_history(events, &catalogue, &reader.hidden(&secrets));
+    Ok(summaries.map(|it| restrict(reader, it)))
 }
 
 /// Like [`of_history`], for an execution of the caller's workspace that it may read.
@@ -51,11 +46,26 @@ pub async fn load(
     api: &Api,
     principal: &Principal,
     id: ExecutionId,
-    target: Target<'_>,
+    target: Target,
 ) -> Result<Option<Summaries>, Problem> {
-    let (requester, mut summaries) = read(api, principal, id).await?;
-    restrict(principal, requester.as_ref(), target, &mut summaries);
-    Ok(summaries)
+    let workspace = &principal.workspace;
+    let viewer = Viewer::of(api, principal);
+    let aggregate = AggregateId::execution(workspace.clone(), id);
+    if let Some(stored) = api.reader.summaries(&aggregate).await? {
+        let requester = api.reader.requester(&aggregate).await?;
+        let mut shared = Secrets::default();
+        let task = secrets::task_of(requester.as_ref());
+        secrets::add_task(&api.host, &api.reader, workspace, task, &mut shared).await?;
+        // The stored summaries mask only the execution's own secrets.
+        if shared.is_empty() {
+            let reader = viewer.of_listed(id, requester.as_ref(), target).await?;
+            return Ok(Some(restrict(&reader, stored)));
+        }
+    }
+    let events = log::intact_history(&api.host, workspace, id).await?;
+    let requester = history::requester(&events);
+    let reader = viewer.of_listed(id, requester, target).await?;
+    of_history(api, &reader, &events).await
 }
 
 /// Adds the summary of each execution whose events can be read.
@@ -73,62 +83,19 @@ pub async fn add_to_list(api: &Api, principal: &Principal, items: &mut [Executio
     }
 }
 
-/// Returns the requester and the unrestricted summaries.
-pub async fn read(
-    api: &Api,
-    principal: &Principal,
-    id: ExecutionId,
-) -> Result<(Option<Actor>, Option<Summaries>), Problem> {
-    let workspace = &principal.workspace;
-    let aggregate = AggregateId::execution(workspace.clone(), id);
-    if let Some(stored) = api.reader.summaries(&aggregate).await? {
-        let requester = api.reader.requester(&aggregate).await?;
-        let mut shared = Secrets::default();
-        let task = secrets::task_of(requester.as_ref());
-        secrets::add_task(&api.host, &api.reader, workspace, task, &mut shared).await?;
-        // The stored summaries mask only the execution's own secrets.
-        if shared.is_empty() {
-            return Ok((requester, Some(stored)));
-        }
-    }
-    let events = log::intact_history(&api.host, workspace, id).await?;
-    Ok((
-        history::requester(&events).cloned(),
-        derive(api, &events).await?,
-    ))
-}
-
-async fn derive(api: &Api, events: &[RecordedEvent]) -> Result<Option<Summaries>, Problem> {
-    // This also waits for the catalog that the events cite.
-    let secrets = secrets::of_history(api, events).await?;
-    let catalogue = api.host.catalogue.unconfirmed();
-    Ok(Summaries::of_history(events, &catalogue, &secrets))
-}
-
 /// Hides the input values from a caller who may not read them, and otherwise notes the read.
-fn restrict(
-    principal: &Principal,
-    requester: Option<&Actor>,
-    target: Target<'_>,
-    summaries: &mut Option<Summaries>,
-) {
-    let has_values = |it: &&mut Summaries| {
-        let mut all = it.calls.iter().chain([&it.execution]);
-        all.any(|call: &CallSummary| {
-            summary::title::target(&call.title).is_some()
-                || call.question.is_some()
-                || call.end_user.is_some()
-        })
+fn restrict(reader: &PayloadReader, mut summaries: Summaries) -> Summaries {
+    let has_values = |call: &CallSummary| {
+        summary::title::target(&call.title).is_some()
+            || call.question.is_some()
+            || call.end_user.is_some()
     };
-    if let Some(summaries) = summaries.as_mut().filter(has_values)
-        && PayloadAccess::of(principal)
-            .read(requester, target)
-            .is_err()
-    {
+    let shows_values = has_values(&summaries.execution) || summaries.calls.iter().any(has_values);
+    if shows_values && reader.require().is_err() {
         summaries.hide_values();
     }
-    if let Some(Summaries { execution, calls }) = summaries {
-        let all = calls.iter_mut().chain([execution]);
-        all.for_each(summary::confirmation::name_end_user);
-    }
+    let Summaries { execution, calls } = &mut summaries;
+    let all = calls.iter_mut().chain([execution]);
+    all.for_each(summary::confirmation::name_end_user);
+    summaries
 }

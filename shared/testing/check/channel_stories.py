@@ -128,6 +128,29 @@ class ChannelCheck(Check):
         log = self.run("controlplane", "log", self.execution("P-4")["executionId"])
         expect("requester via channel-github" in log and "https://github.example/" in log, "no source is shown", log)
 
+    def variants(self) -> None:
+        for number, sender in enumerate((senders.stripe, senders.shopify)):
+            delivery = sender("order.placed", order=f"W-{number}")
+            self.send(replace(delivery, body=delivery.body.replace("W-", "X-")), 401)
+            self.send(delivery)
+            self.send(delivery)
+            self.remote.post("/replies", f"found: W-{number}")
+        expect(len(self.remote.matching("found: W-")) == 2, "a redelivery has run")
+        without_number = whatsapp("order W-2", from_user_id=senders.USER_ID, **{"from": None})
+        self.converse(without_number, "found: W-2", f'"recipient": "{senders.USER_ID}"')
+        self.converse(whatsapp("order W-3", timestamp=str(int(time.time()) - 7200)), "more than an hour")
+        expect(not self.executions("W-3"), "an old command has run")
+
+    def redelivery(self) -> None:
+        event = webhook("order.placed", order="F-1")
+        self.remote.missing.add("F-1")
+        self.converse(event, "did not finish")
+        self.remote.missing.remove("F-1")
+        self.converse(event, "found: F-1")
+        before = len(self.executions("order.placed"))
+        self.send(event)
+        expect(len(self.executions("order.placed")) == before, "a successful event has run again")
+
     def handshakes(self) -> None:
         challenge = senders.slack(json.dumps({"type": "url_verification", "challenge": "abc"}))
         expect(self.send(challenge) == "abc", "Slack's challenge was not returned")
@@ -168,6 +191,9 @@ class ChannelCheck(Check):
         self.converse(mention("order N-1", user="U3"), "revoked")
         expect(not self.executions("N-1") and not self.remote.refunds, "an ignored message had an effect")
         expect(not any(self.remote.matching(it.thread) for it in ignored), "an ignored message got a reply")
+        log = self.run("controlplane", "log", "--limit", "100")
+        for reason in ("U9", "the sender is not in", "it is forwarded", "it is an SMS", "matches no command"):
+            expect(reason in log, f"`log` lacks the denial with `{reason}`", log)
 
     def governance(self) -> None:
         self.converse(mention("order closed"), "denied", "This order is closed")
@@ -192,7 +218,9 @@ class ChannelCheck(Check):
         self.converse(telegram("/order@shop_bot U-1"), "found: U-1")
         self.converse(telegram("/order U-2", kind="group"), "found: U-2")
         self.converse(telegram("/telegram@shop_bot order U-3", kind="group"), "found: U-3")
-        self.converse(telegram("/order@other_bot U-4", kind="group"), "/telegram order")
+        self.send(telegram("/order@other_bot U-4", kind="group"))
+        self.converse(telegram("/order@Shop_Bot U-5", kind="group"), "found: U-5")
+        expect(not self.executions("U-4"), "a command for another bot has run")
         self.converse(telegram("me", 4711), "found: 4711")
         self.converse(comment("/github order missing"), "no such record")
         for hidden in (comment("/github customer missing"), comment("/github order missing", private=False)):
@@ -234,7 +262,8 @@ class ChannelCheck(Check):
         self.converse(webhook("order.placed", order={"$secret": "bank"}), "denied")
         sent = webhook("invoice.sent", invoice="I-1")
         paid = webhook("invoice.paid", execution=self.converse(sent, "accepted")["data"]["executionId"])
-        self.send(webhook("invoice.settled", invoice="I-2"), 404)
+        self.send(webhook("invoice.settled", invoice="I-2"))
+        self.converse(webhook("invoice.sent", invoice="I-2"), "done")
         self.send(webhook("invoice.settled", invoice="I-1"))
         self.remote.post(sent.thread, "I-1")
         self.remote.post(sent.thread, "done")
@@ -244,10 +273,8 @@ class ChannelCheck(Check):
     def keys(self) -> None:
         invalid, corrected = webhook("invoice.sent", invoice=5), webhook("invoice.sent", invoice="5")
         self.converse(invalid, "denied")
-        self.send(webhook("invoice.settled", invoice="5"), 404)
-        self.converse(corrected, "accepted")
         self.send(webhook("invoice.settled", invoice="5"))
-        self.remote.post(corrected.thread, "done")
+        self.converse(corrected, "done")
         before = len(self.executions("invoice.sent"))
         for repeated in (invalid, corrected, webhook("invoice.sent", invoice="5")):
             self.send(repeated)
@@ -479,7 +506,7 @@ class ChannelCheck(Check):
             self.url = urls[number % 2]
             self.send(telegram("help", 2))
         logs = "".join((self.root / f"{it}.log").read_text() for it in ("second", "fourth"))
-        expect("because of the rate limit" in logs, "each replica has its own limit", logs)
+        expect("has exceeded the rate limit" in logs, "each replica has its own limit", logs)
         gateway.terminate()
         self.processes.wait(gateway, WITHIN_S)
 
@@ -543,6 +570,8 @@ def main() -> int:
             ("the channels start", check.set_up),
             ("Socket Mode carries a request and a vote", check.socket_mode),
             ("each provider's message runs once, and gets its result", check.providers),
+            ("Stripe's and Shopify's events run, and so do WhatsApp's without a number", check.variants),
+            ("a failed webhook runs again when it is redelivered", check.redelivery),
             ("handshakes succeed, and old or oversized requests do not", check.handshakes),
             ("strangers, bots and quotations cause no effect", check.strangers),
             ("policy governs the replies", check.governance),

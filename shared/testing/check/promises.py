@@ -24,6 +24,7 @@ from call_promises import (
 )
 from deployments import DEPLOYMENTS, Deployment
 from harness import expect, run_parts
+from people_promises import nothing_after_removal, only_the_audience_reads
 from routes import ROUTES
 from rule_promises import same_verdict, stricter_at_once
 from table import Call, Table
@@ -39,12 +40,15 @@ PROMISES = {
     6: ("The caller, the log and the console state the same outcome, and it is true", one_outcome),
     7: ("One broken or slow tool affects no other tool", unaffected_by_other_tools),
     8: ("A caller can find its request and learn its result, also if it was refused", caller_learns_result),
+    9: ("Only a call's audience reads its arguments and results", only_the_audience_reads),
+    10: ("A person who was removed can do nothing", nothing_after_removal),
     2: ("A stricter rule applies at once", stricter_at_once),
 }
 ABOUT_CALLS = (3, 4, 5, 6)
 
 
-def check(site: Deployment, names: list[str], promises: list[int]) -> None:
+def check(site: Deployment, names: list[str], promises: list[int], executions: set[str]) -> None:
+    """Adds the executions of its calls to `executions`."""
     routes = {name: ROUTES[name](site) for name in names}
     failures = 0
     shared_calls: list[Call] = []
@@ -52,6 +56,7 @@ def check(site: Deployment, names: list[str], promises: list[int]) -> None:
         title, promise = PROMISES[number]
         table = Table(site, routes, shared_calls)
         promise(table)
+        executions.update(*table.executions.values())
         print(f"{number}. {title}")
         for name in names:
             wrong = table.failures.get(name, [])
@@ -62,13 +67,14 @@ def check(site: Deployment, names: list[str], promises: list[int]) -> None:
     expect(not failures, f"{failures} cells failed")
 
 
-def check_during_bursts(site: Deployment, names: list[str], promises: list[int]) -> None:
+def check_during_bursts(site: Deployment, names: list[str], promises: list[int], executions: set[str]) -> None:
     with bursts.in_background(site):
-        check(site, names, promises)
+        check(site, names, promises, executions)
 
 
-def replay(site: Deployment) -> None:
-    site.run("controlplane", "replay", "--all")
+def replay(site: Deployment, targets: set[str]) -> None:
+    for target in sorted(targets):
+        site.run("controlplane", "replay", target)
 
 
 def main() -> int:
@@ -82,12 +88,21 @@ def main() -> int:
     promises = chosen.promise or list(ABOUT_CALLS if chosen.burst else PROMISES)
     with tempfile.TemporaryDirectory(prefix="promises-") as root:
         site = DEPLOYMENTS[chosen.deployment](chosen.binaries.resolve(), Path(root).resolve())
+        made: set[str] = set()
         parts: list[tuple[str, Callable[[], None]]] = [("the project is deployed", site.deploy)]
         if chosen.burst:
-            parts.append(("a burst waits instead of failing", partial(bursts.each_call_runs_once, site)))
-        run = check_during_bursts if chosen.burst else check
-        parts.append(("the promises hold", partial(run, site, routes, promises)))
-        parts.append(("the log replays", partial(replay, site)))
+            # The number of background calls has no bound, so the whole log is replayed before they start.
+            parts += [
+                ("a burst waits instead of failing", partial(bursts.each_call_runs_once, site)),
+                ("the log replays", partial(replay, site, {"--all"})),
+                ("the promises hold", partial(check_during_bursts, site, routes, promises, made)),
+                ("their calls replay", partial(replay, site, made)),
+            ]
+        else:
+            parts += [
+                ("the promises hold", partial(check, site, routes, promises, made)),
+                ("the log replays", partial(replay, site, {"--all"})),
+            ]
         return 0 if run_parts(parts, site.processes) else 1
 
 

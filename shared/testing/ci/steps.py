@@ -179,6 +179,8 @@ def end_to_end() -> list[Check]:
               "*/check/asyncapi.mjs", "*/check/schemathesis.toml", "*/check/requirements.txt", "*/check/package*.json"),
         check("promises", f"{CHECK}/promises.py up", *promised),
         check("promises-services", f"{CHECK}/promises.py services", *promised, "deploy/ingress/*"),
+        check("teams", f"{CHECK}/team_story.py", "shared/core/rules/*", "shared/tools/project/src/*",
+              "shared/core/domain/src/execution/*", "services/projector/src/*"),
         check("bursts", f"{CHECK}/promises.py up --burst", *agents, "services/executor/src/*", load=Load.ALONE),
         check("bursts-services", f"{CHECK}/promises.py services --burst", *agents, "services/executor/src/*",
               load=Load.ALONE),

@@ -9,7 +9,7 @@ use client::{
 };
 use contracts::{
     ids::{ChannelName, ExecutionId},
-    operations::execution::ExecutionRecord,
+    operations::{execution::ExecutionRecord, intent::SourceMessage},
     truncate,
 };
 use outbound::{Options, Tls};
@@ -17,7 +17,10 @@ use reqwest::{Client, RequestBuilder, Response, StatusCode};
 use serde_json::Value;
 use shared_state::Store;
 use terminal::screen::{Screen, sanitize_text};
-use tokio::{sync::watch, time::Instant};
+use tokio::{
+    sync::{OnceCell, watch},
+    time::Instant,
+};
 use url::Url;
 
 use crate::{
@@ -59,6 +62,12 @@ pub struct Channel {
     pub(crate) rates: Option<Store>,
     /// The responses to messages that were not submitted.
     pub(crate) notices: Rate,
+    /// The records of those messages in the log.
+    pub(crate) denials: Rate,
+    /// Where early signals wait for their requests.
+    pub(crate) signals: Option<Store>,
+    /// The name of a Telegram bot, once a message has needed it.
+    pub(crate) own_name: OnceCell<String>,
     pub(crate) voters: Option<std::sync::Arc<crate::Voters>>,
     recent: watch::Sender<VecDeque<ExecutionId>>,
     warnings: Rate,
@@ -98,6 +107,9 @@ impl Channel {
             users: Rate::new(MESSAGES_PER_SENDER_MAX, settings.users.len()),
             strangers: Rate::new(MESSAGES_PER_SENDER_MAX, STRANGERS_MAX),
             notices: Rate::new(1, NOTICES_MAX),
+            denials: Rate::new(1, NOTICES_MAX),
+            signals: None,
+            own_name: OnceCell::new(),
             rates: None,
             voters: None,
             recent: watch::Sender::default(),
@@ -113,6 +125,17 @@ impl Channel {
     pub fn with_rates(mut self, store: Option<Store>) -> Self {
         self.rates = store;
         self
+    }
+
+    /// Returns where only the sender of a request reads a reply, if the provider has such an address.
+    pub(crate) fn private_address<'a>(&self, source: &'a SourceMessage) -> Option<&'a str> {
+        let thread = crate::thread::address(&source.thread);
+        (self.settings.provider().private_address)(thread, &source.sender)
+    }
+
+    /// Returns whether nobody but its sender reads the thread of a request.
+    pub(crate) fn is_private(&self, source: &SourceMessage) -> bool {
+        self.private_address(source) == Some(crate::thread::address(&source.thread))
     }
 
     pub(crate) fn remember(&self, execution: ExecutionId) {
@@ -256,4 +279,10 @@ pub(crate) fn describe(failure: &Failure) -> String {
         return rejection.detail.clone();
     }
     failure.chain()
+}
+
+/// Returns whether a request has used a personal account, whose results only its sender may read.
+pub(crate) fn is_personal(record: &ExecutionRecord) -> bool {
+    let mut steps = record.steps.iter().flatten();
+    steps.any(|it| it.connection.is_some())
 }

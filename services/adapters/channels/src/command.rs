@@ -135,6 +135,22 @@ impl Command {
             .contains(&format!("{{{name}}}"))
     }
 
+    /// Returns the strings and numbers in `with` that have no placeholder.
+    pub(crate) fn constants(&self) -> Vec<String> {
+        let mut constants = Vec::new();
+        let mut values: Vec<_> = self.with.iter().flat_map(Map::values).collect();
+        while let Some(value) = values.pop() {
+            match value {
+                Value::Array(items) => values.extend(items),
+                Value::Object(fields) => values.extend(fields.values()),
+                Value::String(text) if PLACEHOLDER.is_match(text) => {}
+                Value::String(_) | Value::Number(_) => constants.push(crate::text::of_value(value)),
+                Value::Null | Value::Bool(_) => {}
+            }
+        }
+        constants
+    }
+
     /// Returns arguments of the types that a message produces. A webhook's fields are `null`, because theirs are unknown.
     pub fn sample_arguments(&self) -> Value {
         let sample = |it: Captures<'_>| {

@@ -2,15 +2,19 @@
 
 use std::sync::Arc;
 
-use contracts::problem::Problem;
+use contracts::problem::{Code, Problem};
 use serde_json::Value;
 
 use crate::{
-    channel::{Channel, MESSAGES_PER_SENDER_MAX},
+    channel::{Channel, MESSAGES_PER_SENDER_MAX, PostError},
     intent::{Selection, Sender},
-    providers::{Message, Received, Reply},
+    providers::{Message, Received, Reply, telegram, text_at, unix_seconds},
+    server_paths::without_directories,
     settings::Kind,
 };
+
+/// The sender of an older command has probably done it in another way.
+const AGE_SECONDS_MAX: u64 = 60 * 60;
 
 impl Channel {
     /// Returns the body of the response.
@@ -37,13 +41,20 @@ impl Channel {
 
     async fn accept_message(self: &Arc<Self>, message: &Message) -> Result<(), Problem> {
         let id = &message.sender;
+        if let Some(reason) = message.unusable {
+            self.record_denial(message, reason).await;
+            return Ok(());
+        }
+        let is_addressed = self.is_addressed(message).await?;
+        if is_addressed == Some(false) {
+            return Ok(());
+        }
         let (sender, rate) = match (self.settings.users.get(id), &self.settings.guest) {
             (Some(user), _) => (Sender::User(user), &self.users),
             (None, Some(guest)) => (Sender::Guest(guest), &self.strangers),
             (None, None) => {
-                self.warn(&format!(
-                    "denied a message from `{id}`, who is not in `users`"
-                ));
+                self.record_denial(message, "the sender is not in `users`")
+                    .await;
                 let text = format!(
                     "Denied: your account is not linked to a user. Send your ID, {id}, to the operator."
                 );
@@ -53,9 +64,8 @@ impl Channel {
         };
         let key = format!("{}/{}/{id}", self.api.workspace, self.name);
         if !rate.admit_shared(&key, self.rates.as_ref()).await {
-            self.warn(&format!(
-                "denied a message from `{id}`, because of the rate limit"
-            ));
+            self.record_denial(message, "the sender has exceeded the rate limit")
+                .await;
             let text = format!(
                 "Denied: the limit is {MESSAGES_PER_SENDER_MAX} messages a minute. Send this and any later ones again in a minute."
             );
@@ -64,19 +74,24 @@ impl Channel {
         }
         let is_guest = matches!(sender, Sender::Guest(_));
         let selection = self.select(message, is_guest);
-        if selection.is_none()
-            && (is_guest || message.text.is_empty() || message.text.eq_ignore_ascii_case("help"))
-        {
+        let wants_help = message.text.is_empty() || message.text.eq_ignore_ascii_case("help");
+        if is_addressed.is_none() || (selection.is_none() && (is_guest || wants_help)) {
             self.respond(message, &message.id, self.help(is_guest));
             return Ok(());
         }
+        if message
+            .sent_at
+            .is_some_and(|it| unix_seconds().saturating_sub(it) > AGE_SECONDS_MAX)
+        {
+            return self.deny_late(message).await;
+        }
         match self.submit(message, sender, selection).await {
             Err(problem) if problem.status < 500 && problem.status != 429 => {
-                self.warn(&format!("denied a message from `{id}`: {}", problem.detail));
+                self.record_denial(message, &problem.detail).await;
                 let reason = if message.is_public || is_guest {
-                    "contact the operator"
+                    "contact the operator".to_owned()
                 } else {
-                    &problem.detail
+                    without_directories(&problem.detail)
                 };
                 self.respond(message, &message.id, format!("Denied: {reason}."));
                 Ok(())
@@ -85,18 +100,57 @@ impl Channel {
         }
     }
 
+    /// Returns whether a command in a group is meant for this bot, or `None` if the provider does not state the bot's name.
+    async fn is_addressed(&self, message: &Message) -> Result<Option<bool>, Problem> {
+        let Some((addressee, client)) = message.addressee.as_ref().zip(self.client.as_ref()) else {
+            return Ok(Some(true));
+        };
+        let own = self.own_name.get_or_try_init(|| async {
+            let request = telegram::request_own_name(client, &self.settings);
+            let body = self.send(request).await?;
+            let name = text_at(&body, telegram::OWN_NAME).map(str::to_owned);
+            name.ok_or_else(|| PostError::Rejected("the response has no name".to_owned()))
+        });
+        match own.await {
+            Ok(own) => Ok(Some(own.eq_ignore_ascii_case(addressee))),
+            Err(error @ PostError::Rejected(_)) => {
+                self.warn(&format!("cannot get the bot's name: {error}"));
+                Ok(None)
+            }
+            Err(error) => {
+                let detail = format!("cannot get the bot's name: {error}");
+                Err(Problem::new(Code::ServiceUnavailable, detail))
+            }
+        }
+    }
+
+    async fn deny_late(self: &Arc<Self>, message: &Message) -> Result<(), Problem> {
+        if !self.was_submitted(message).await? {
+            self.record_denial(message, "it is more than an hour old")
+                .await;
+            let text = "Not run: your message took more than an hour to arrive. Send it again if you still need it.";
+            self.respond(message, &message.id, text.to_owned());
+        }
+        Ok(())
+    }
+
     async fn accept_event(&self, event: &Message) -> Result<(), Problem> {
         let Some(selection) = self.select(event, false) else {
-            self.warn(&format!(
-                "ignored the type `{:.100}`, which matches no command",
-                event.text
-            ));
+            let reason = format!("the type `{:.100}` matches no command", event.text);
+            self.record_denial(event, &reason).await;
             return Ok(());
         };
-        if selection.command.signal.is_some() {
-            return self.signal(event, &selection).await;
+        let accepted = match &selection.command.signal {
+            Some(name) => self.signal(event, name, &selection).await,
+            None => self.submit(event, Sender::System, Some(selection)).await,
+        };
+        if let Err(problem) = &accepted
+            && problem.status < 500
+            && problem.status != 429
+        {
+            self.record_denial(event, &problem.detail).await;
         }
-        self.submit(event, Sender::System, Some(selection)).await
+        accepted
     }
 
     /// A quotation can fill a placeholder, as untrusted content, but cannot begin a command.
@@ -153,6 +207,7 @@ impl Channel {
         let reply = Reply {
             id: message.id.clone(),
             text,
+            link: None,
             data: Value::Null,
         };
         tokio::spawn(async move {

@@ -3,8 +3,12 @@
 use client::failure::Failure;
 use contracts::{
     canonical::Digest,
-    ids::{ExecutionId, PrincipalId},
-    operations::intent::{CALL_STEP, MessageInput, REPLY_ACTION},
+    events::executor::FailureCode,
+    ids::{ExecutionId, PrincipalId, SignalName},
+    operations::{
+        execution::ExecutionRecord,
+        intent::{CALL_STEP, MessageInput, REPLY_ACTION, SubmitOutput},
+    },
     plan::{Status, Verdict},
     problem::{Code, Problem},
     registry::OperationName,
@@ -20,7 +24,7 @@ use crate::{
     text, thread,
 };
 
-/// A request that is rejected before it starts leaves its `key` to the next one. Each costs later ones a lookup.
+/// A request that is denied, or fails without an effect, leaves its `key` to the next one. Each costs later ones a lookup.
 const REQUESTS_PER_KEY_MAX: usize = 10;
 
 #[derive(Clone, Copy)]
@@ -48,27 +52,69 @@ impl Channel {
         let command = selection.as_ref().map(|it| it.command);
         let keys = idempotency_keys(message, command)?;
         let input = self.input(message, sender, selection.as_ref())?;
-        for key in keys {
-            let id = self.execution_id(&key);
+        let signal_key = keys.first().filter(|_key| self.awaits_signals(command));
+        for key in &keys {
+            let id = self.execution_id(key);
             self.remember(id);
-            match self
-                .api
-                .call_with_key::<Value>(OperationName::IntentSubmit, &input, Some(&key))
-                .await
-            {
+            let submitted = self.api.call_with_key::<SubmitOutput>(
+                OperationName::IntentSubmit,
+                &input,
+                Some(key),
+            );
+            let is_taken = match submitted.await {
                 Err(failure) if failure.has_code(Code::Erased) => return Ok(()),
                 Err(failure) if failure.has_code(Code::IdempotencyConflict) => {
                     // Without a `key`, this is a redelivery after an edit of the channel.
-                    if command.is_none_or(|it| it.key.is_none()) || self.keeps_key(id).await? {
-                        return Ok(());
+                    if command.is_none_or(|it| it.key.is_none()) {
+                        !self.may_run_again(id).await?
+                    } else {
+                        self.keeps_key(id).await?
                     }
                 }
-                submitted => return submitted.map(drop).map_err(|it| problem(&it)),
+                Err(failure) => return Err(problem(&failure)),
+                Ok(output) => !output.status.is_terminal() || !self.may_run_again(id).await?,
+            };
+            if is_taken {
+                return match signal_key {
+                    Some(key) => self.deliver_signals(key, id).await,
+                    None => Ok(()),
+                };
             }
         }
-        let detail =
-            format!("{REQUESTS_PER_KEY_MAX} requests with this `key` were denied: use another key");
+        let detail = format!(
+            "this request was denied or has failed {REQUESTS_PER_KEY_MAX} times: send it with another ID and `key`"
+        );
         Err(Problem::new(Code::IdempotencyConflict, detail))
+    }
+
+    /// Returns whether a signal may have arrived for this command's request.
+    fn awaits_signals(&self, command: Option<&Command>) -> bool {
+        let mut commands = self.settings.commands.iter();
+        command.is_some_and(|it| it.key.is_some())
+            && commands.any(|it| it.signal.is_some() && it.key.is_some())
+    }
+
+    /// Returns whether the redelivery of a request is another attempt. A person who wants one writes a new message.
+    async fn may_run_again(&self, id: ExecutionId) -> Result<bool, Problem> {
+        if !self.settings.is_webhook() {
+            return Ok(false);
+        }
+        match client::calls::execution(&self.api, id, None).await {
+            Ok(found) => Ok(has_left_no_effect(&found.execution)),
+            Err(failure) if failure.status() == Some(404) => Ok(false),
+            Err(failure) => Err(problem(&failure)),
+        }
+    }
+
+    /// Returns whether an earlier delivery of a message was submitted.
+    pub(crate) async fn was_submitted(&self, message: &Message) -> Result<bool, Problem> {
+        let id = self.execution_id(&message_key(message).to_string());
+        match client::calls::execution(&self.api, id, None).await {
+            Ok(_) => Ok(true),
+            Err(failure) if failure.has_code(Code::Erased) => Ok(true),
+            Err(failure) if failure.has_code(Code::ExecutionNotFound) => Ok(false),
+            Err(failure) => Err(problem(&failure)),
+        }
     }
 
     /// Returns whether an earlier request makes one with the same `key` a duplicate. Fails if its sender must not take that
@@ -87,7 +133,7 @@ impl Channel {
             return Err(Problem::new(Code::IdempotencyConflict, detail));
         }
         let earlier = found.map_err(|it| problem(&it))?.execution;
-        if earlier.status == Status::Rejected {
+        if has_left_no_effect(&earlier) {
             return Ok(false);
         }
         if earlier.status == Status::Failed {
@@ -108,45 +154,64 @@ impl Channel {
         Ok(true)
     }
 
-    /// Returns the request that has a signal's `key`.
-    async fn keyed_execution(
-        &self,
-        event: &Message,
-        command: &Command,
-    ) -> Result<ExecutionId, Problem> {
-        let mut absence = Problem::new(
-            Code::ExecutionNotFound,
-            "no request has this `key` yet: send the signal again later",
-        );
-        for key in idempotency_keys(event, Some(command))? {
-            let id = self.execution_id(&key);
+    /// Returns the request that has a signal's `key`, if there is one yet.
+    async fn keyed_execution(&self, keys: &[String]) -> Result<Option<ExecutionId>, Problem> {
+        let mut absence = Ok(None);
+        for key in keys {
+            let id = self.execution_id(key);
             match client::calls::execution(&self.api, id, None).await {
-                Ok(found) if found.execution.status == Status::Rejected => {}
-                Ok(_) => return Ok(id),
-                Err(failure) if failure.has_code(Code::Erased) => absence = problem(&failure),
+                Ok(found) if has_left_no_effect(&found.execution) => {}
+                Ok(_) => return Ok(Some(id)),
+                Err(failure) if failure.has_code(Code::Erased) => absence = Err(problem(&failure)),
                 Err(failure) if failure.has_code(Code::ExecutionNotFound) => break,
                 Err(failure) => return Err(problem(&failure)),
             }
         }
-        Err(absence)
+        absence
     }
 
     pub(crate) async fn signal(
         &self,
         event: &Message,
+        name: &SignalName,
         selection: &Selection<'_>,
     ) -> Result<(), Problem> {
         let command = selection.command;
-        let execution = match &command.execution {
-            Some(template) => {
-                command::fill(&json!(template), &[&event.payload]).map_err(invalid)?
-            }
-            None => json!(self.keyed_execution(event, command).await?),
-        };
         let data = command
             .arguments(&selection.placeholders, &event.payload)
             .map_err(invalid)?;
-        let input = json!({ "executionId": execution, "name": command.signal, "data": data });
+        if let Some(template) = &command.execution {
+            let execution = command::fill(&json!(template), &[&event.payload]).map_err(invalid)?;
+            return self.send_signal(execution, name, &data).await;
+        }
+        let keys = idempotency_keys(event, Some(command))?;
+        if let Some(id) = self.keyed_execution(&keys).await? {
+            return self.send_signal(json!(id), name, &data).await;
+        }
+        let Some(key) = keys.first() else {
+            unreachable!("a request has at least one key")
+        };
+        if !self.keep_signal(key, name, &data).await? {
+            let detail = "no request has this `key` yet: send the signal again later";
+            return Err(Problem::new(Code::ExecutionNotFound, detail));
+        }
+        // The request may have arrived before the signal was stored.
+        if let Some(id) = self.keyed_execution(&keys).await? {
+            return self.deliver_signals(key, id).await;
+        }
+        self.warn(&format!(
+            "keeps a signal `{name}` until its request arrives"
+        ));
+        Ok(())
+    }
+
+    pub(crate) async fn send_signal(
+        &self,
+        execution: Value,
+        name: &SignalName,
+        data: &Value,
+    ) -> Result<(), Problem> {
+        let input = json!({ "executionId": execution, "name": name, "data": data });
         let sent = self
             .api
             .call::<Value>(OperationName::ExecutionSignal, &input)
@@ -228,16 +293,32 @@ impl Channel {
     }
 }
 
+/// Returns whether a request was denied before it started, or a tool has failed before anything took effect. What a person
+/// has rejected or cancelled does not count.
+fn has_left_no_effect(record: &ExecutionRecord) -> bool {
+    let code = record.failure.as_ref().map(|it| it.code.as_str());
+    let mut steps = record.steps.iter().flatten();
+    record.status == Status::Rejected
+        || (record.status == Status::Failed
+            && code == Some(FailureCode::StepFailed.as_str())
+            && record.may_have_been_done.is_none()
+            && record.unchecked.is_none()
+            && !steps.any(|it| it.has_lasting_effect() || it.may_have_been_done.is_some()))
+}
+
+pub(crate) fn message_key(message: &Message) -> Digest {
+    Digest::of(format!("message {}", message.id).as_bytes())
+}
+
 /// Returns the keys that a request tries, in order.
 fn idempotency_keys(message: &Message, command: Option<&Command>) -> Result<Vec<String>, Problem> {
-    let name = match command.and_then(|it| it.key.as_ref()) {
+    let first = match command.and_then(|it| it.key.as_ref()) {
         Some(template) => {
             let key = command::fill_key(template, &message.payload).map_err(invalid)?;
-            format!("key {}", text::of_value(&key))
+            Digest::of(format!("key {}", text::of_value(&key)).as_bytes())
         }
-        None => format!("message {}", message.id),
+        None => message_key(message),
     };
-    let first = Digest::of(name.as_bytes());
     let later = (2..=REQUESTS_PER_KEY_MAX).map(|number| format!("{first}-{number}"));
     Ok(std::iter::once(first.to_string()).chain(later).collect())
 }
@@ -254,6 +335,9 @@ fn trusted_words(message: &Message, sender: Sender<'_>, command: Option<&Command
             words.extend(values.map(|it| format!("\"{}\"", text::of_value(it))));
         }
     }
+    // The project file's author has chosen these.
+    let constants = command.iter().flat_map(|it| it.constants());
+    words.extend(constants.map(|it| format!("\"{it}\"")));
     if command.is_some_and(|it| it.inserts(SENDER)) {
         words.push(format!("\"{}\"", message.sender));
     }

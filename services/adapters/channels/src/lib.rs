@@ -5,6 +5,8 @@
 //! * `providers`: the format and the signature of each provider
 //! * [`Endpoint`], `socket_mode`: receive requests; `inbound`: identifies their senders; `rate`: limits them
 //! * `intent`: the intent or signal of a message; `thread`: where it is answered; `votes`: clicks in Slack
+//! * `denials`: records the messages that are not submitted; `early_signals`: keeps those that precede their request
+//! * `server_paths`: removes the paths of the tools' hosts from replies
 //! * `status`: reports progress to the thread; [`Cursors`]: how far it is; [`reply`]: the step that posts results
 //! * [`Channel`]: a channel's connections, and how it posts; `text`: removes quotations and disables links
 //! * [`Running`]: starts and stops all of this
@@ -12,6 +14,8 @@
 mod channel;
 pub mod command;
 mod cursors;
+mod denials;
+mod early_signals;
 mod endpoint;
 mod inbound;
 mod intent;
@@ -19,6 +23,7 @@ mod providers;
 mod rate;
 pub mod reply;
 mod running;
+mod server_paths;
 pub mod settings;
 mod socket_mode;
 mod status;

@@ -31,6 +31,8 @@ pub struct Provider {
     pub api_url: &'static str,
     /// Builds the request that posts a text, without mentions or links.
     pub post: fn(&Post<'_>) -> RequestBuilder,
+    /// Returns where only the sender of a thread's message reads a reply, if the provider has such an address.
+    pub private_address: for<'a> fn(&'a str, &'a str) -> Option<&'a str>,
     /// Returns the delay that a response requests in another way than with `Retry-After`.
     pub requested_delay: fn(&HeaderMap, &Value) -> Option<Duration>,
 }
@@ -70,6 +72,12 @@ pub struct Message {
     pub alternative: Option<String>,
     pub url: Option<String>,
     pub is_public: bool,
+    /// The bot that a command in a group is addressed to. The channel must check that it is that bot.
+    pub addressee: Option<String>,
+    /// Why the message is not used, although it was sent to the channel.
+    pub unusable: Option<&'static str>,
+    /// When the sender wrote it, in Unix seconds, if the provider keeps redelivering it for days.
+    pub sent_at: Option<u64>,
     /// A webhook's body.
     pub payload: Value,
 }
@@ -85,9 +93,24 @@ pub struct Reply {
     /// The same in each attempt.
     pub id: String,
     pub text: String,
+    /// A page of the console. Unlike a link in `text`, it can be opened.
+    pub link: Option<String>,
     /// What a system receives besides the text.
     pub data: Value,
 }
+
+impl Reply {
+    /// Adds the link to a text whose own links are disabled.
+    fn with_link(&self, text: String) -> String {
+        match &self.link {
+            Some(link) => format!("{text}\n{link}"),
+            None => text,
+        }
+    }
+}
+
+const FORWARDED: &str = "it is forwarded, so it is not the sender's own";
+const NOT_TEXT: &str = "it has no text";
 
 impl From<Option<Message>> for Received {
     fn from(message: Option<Message>) -> Self {

@@ -1,4 +1,5 @@
-//! The action `channel/reply`, which posts to the thread of its execution. No input can select another recipient.
+//! The action `channel/reply`, which posts to the thread of its execution, or privately to its sender. No input can select
+//! another recipient.
 
 use std::{sync::Arc, time::Duration};
 
@@ -11,7 +12,7 @@ use serde_json::{Value, json};
 use worker::{Call, Failure, Response, Unavailable};
 
 use crate::{
-    channel::{Channel, PostError, describe},
+    channel::{Channel, PostError, describe, is_personal},
     providers::Reply,
     text,
 };
@@ -60,12 +61,28 @@ pub(crate) async fn serve(mut channels: Vec<Arc<Channel>>, call: Call) -> Respon
     let Some(result) = masked_result(&found, &call) else {
         return postponed("the step's inputs cannot be read", LAG_DELAY, LAG_MS_MAX);
     };
+    let address = if is_personal(&found.execution) {
+        channel.private_address(source)
+    } else {
+        Some(source.thread.as_str())
+    };
+    let Some(address) = address else {
+        return failed(Failure::permanent(
+            ERROR_CODE,
+            "the result is from a personal account, and this channel has no private messages",
+        ));
+    };
+    let text = match channel.with_relative_paths(render(result)).await {
+        Ok(text) => text,
+        Err(failure) => return postponed(&describe(&failure), LAG_DELAY, WAIT_MS),
+    };
     let reply = Reply {
         id: Digest::of(call.idempotency_key.as_bytes()).to_string(),
-        text: render(result),
+        text,
+        link: None,
         data: json!({ "executionId": call.execution_id, "result": result }),
     };
-    let posted = channel.post(&source.thread, &reply).await;
+    let posted = channel.post(address, &reply).await;
     if let Err(error) = &posted {
         channel.warn(&format!("cannot post a result: {error}"));
     }

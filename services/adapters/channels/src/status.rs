@@ -1,4 +1,4 @@
-//! Reports to each thread that its request was accepted, is waiting for approval, was denied or is done.
+//! Reports to each thread that its request was accepted, is waiting for approval or an account, was denied or is done.
 //!
 //! The channel follows the events of its own executions, and saves its position. It also notes there that it is
 //! about to post, so that it can mark a message that a crash may have repeated.
@@ -16,6 +16,7 @@ use client::{
     retry::RetryLimits,
 };
 use contracts::{
+    connection::link_path,
     event::EventName,
     operations::execution::{GetOutput, ListOutput},
     plan::Status,
@@ -34,10 +35,11 @@ use crate::{
     thread,
 };
 
-const EVENTS: [EventName; 6] = [
+const EVENTS: [EventName; 7] = [
     EventName::IntentReceived,
     EventName::DraftRequested,
     EventName::StepBlocked,
+    EventName::ConnectionRequested,
     EventName::PlanRejected,
     EventName::ExecutionFailed,
     EventName::ExecutionCompleted,
@@ -196,17 +198,27 @@ impl Reporter {
                 "a request ended as {status}: see `controlplane log {id}`"
             ));
         }
+        let mut address = source.thread.as_str();
+        let mut link = None;
+        if event.event_name() == Some(EventName::ConnectionRequested)
+            && let Some(private) = channel.private_address(source)
+        {
+            address = private;
+            let page = link_path(found.execution.execution_id);
+            link = Some(channel.api.console_url(&page));
+        }
         if self.cursor.attempts > 0 {
             text.push_str("\nThis message may be a repetition.");
         }
         let reply = Reply {
             id: event.id.clone(),
             text,
+            link,
             data: json!({ "executionId": id, "status": status }),
         };
         self.cursor.attempts += 1;
         self.save().await?;
-        match channel.post(&source.thread, &reply).await {
+        match channel.post(address, &reply).await {
             Ok(()) => Ok(None),
             Err(PostError::Postponed { reason, delay }) => {
                 channel.warn(&format!("status messages are delayed: {reason}"));
@@ -223,6 +235,14 @@ impl Reporter {
                 channel.note(&format!(
                     "cannot report that execution {id} is {status}: {error}"
                 ));
+                if address != source.thread && !channel.is_private(source) {
+                    // A Telegram bot cannot write to someone who has never written to it.
+                    let reply = Reply {
+                        link: None,
+                        ..reply
+                    };
+                    let _ = channel.post(&source.thread, &reply).await;
+                }
                 Ok(None)
             }
         }

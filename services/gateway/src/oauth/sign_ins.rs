@@ -22,8 +22,11 @@ const LIFETIME: Option<Duration> = Some(Duration::from_millis(IDLE_MS_MAX));
 /// Beyond this number, a user's new sign-in replaces the one that was refreshed least recently.
 const PER_USER_MAX: usize = 50;
 
-/// How long the previous refresh token remains usable, because a client may refresh concurrently or lose a response.
-const ROTATION_GRACE_MS: u64 = 60_000;
+/// How long a replaced refresh token remains usable. Each window of a client may have its own copy.
+const ROTATION_GRACE_MS: u64 = 30 * 60 * 1000;
+
+/// The number of replaced refresh tokens that can be in that period.
+const REPLACED_MAX: usize = 32;
 
 #[derive(Clone, Serialize, Deserialize)]
 pub struct User {
@@ -45,6 +48,9 @@ pub struct SignIn {
     /// The number of the current refresh token.
     pub generation: u64,
     pub refreshed_at: Timestamp,
+    /// When the latest refresh tokens were replaced, starting with the one before the current one.
+    #[serde(default)]
+    pub replaced_at: Vec<Timestamp>,
 }
 
 pub struct SignIns(Store);
@@ -59,6 +65,20 @@ impl User {
 impl SignIn {
     fn is_active(&self) -> bool {
         System.now().since_ms(self.refreshed_at) < IDLE_MS_MAX
+    }
+
+    /// Returns whether a refresh token is accepted. The current one is replaced.
+    fn use_token(&mut self, generation: u64, now: Timestamp) -> bool {
+        let is_recent = |replaced: &Timestamp| now.since_ms(*replaced) < ROTATION_GRACE_MS;
+        if generation == self.generation {
+            self.generation += 1;
+            self.refreshed_at = now;
+            self.replaced_at.insert(0, now);
+            let recent = self.replaced_at.iter().take_while(|it| is_recent(it));
+            self.replaced_at.truncate(recent.count().min(REPLACED_MAX));
+        }
+        let mut replaced = (0..self.generation).rev().zip(&self.replaced_at);
+        replaced.any(|(it, at)| it == generation && is_recent(at))
     }
 }
 
@@ -128,15 +148,8 @@ impl SignIns {
         generation: u64,
     ) -> Result<Option<SignIn>, StoreError> {
         self.change(&known.user, |all| {
-            let now = System.now();
             let sign_in = all.iter_mut().find(|it| it.id == known.id)?;
-            if generation == sign_in.generation {
-                sign_in.generation += 1;
-                sign_in.refreshed_at = now;
-            }
-            if generation + 1 == sign_in.generation
-                && now.since_ms(sign_in.refreshed_at) < ROTATION_GRACE_MS
-            {
+            if sign_in.use_token(generation, System.now()) {
                 return Some(sign_in.clone());
             }
             all.retain(|it| it.id != known.id);
@@ -168,4 +181,38 @@ fn list_key(owner: Digest) -> String {
 
 fn owner_key(sign_in: Digest) -> String {
     format!("owners/{sign_in}")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_replaced_token_works_for_thirty_minutes_after_its_own_replacement() {
+        let minute = |number: i64| Timestamp::from_millis(number * 60_000);
+        let digest = Digest::of(b"");
+        let mut sign_in = SignIn {
+            id: digest,
+            user: User {
+                id: "ann".parse().unwrap(),
+                workspace: WorkspaceId::global(),
+                credential: digest,
+            },
+            client_id: digest,
+            client: "Editor".to_owned(),
+            destination: "localhost".to_owned(),
+            skill: None,
+            generation: 0,
+            refreshed_at: minute(0),
+            replaced_at: Vec::new(),
+        };
+        assert!(sign_in.use_token(0, minute(60)));
+        assert!(sign_in.use_token(1, minute(80)));
+        assert!(sign_in.use_token(0, minute(89)));
+        assert!(!sign_in.use_token(0, minute(90)));
+        assert!(sign_in.use_token(1, minute(109)));
+        assert!(!sign_in.use_token(1, minute(110)));
+        assert!(!sign_in.use_token(3, minute(110)));
+        assert_eq!(sign_in.generation, 2);
+    }
 }

@@ -93,6 +93,7 @@ impl CodeGrant {
                 skill: request.skill.clone(),
                 generation: 0,
                 refreshed_at: System.now(),
+                replaced_at: Vec::new(),
             },
             redirect_uri: request.redirect_uri.clone(),
             challenge: request.challenge,

@@ -31,6 +31,7 @@ use super::{
 };
 
 pub mod approvals;
+pub mod audiences;
 pub mod catalogue;
 pub mod events;
 pub mod evidence;

@@ -3,7 +3,7 @@
 //! Regardless of the history's length, a feed holds only one page in memory, plus the events that arrived since
 //! that page was read.
 
-use std::{convert::Infallible, sync::Arc, time::Duration};
+use std::{borrow::Cow, convert::Infallible, sync::Arc, time::Duration};
 
 use auth::principals::Principal;
 use axum::{
@@ -43,7 +43,7 @@ use super::{
 use crate::{
     database::read::Reader,
     log,
-    payload_access::{PayloadAccess, Target},
+    payload_access::{PayloadReader, Target, Viewer},
     query_context::Api,
     read_position::ReadPosition,
     secrets,
@@ -73,11 +73,12 @@ impl Reports {
 }
 
 /// Streams an execution's events as complete `CloudEvents`, from the beginning or from `after`, until it finishes.
-/// A client that resumes after the end receives a 204, which tells a browser not to reconnect.
+/// A client that resumes after the end receives a 204, which tells a browser not to reconnect. The feed of a client that
+/// `is_limited` to its own work ends when the client leaves the execution's audience.
 pub async fn watch(
     api: &Api,
     principal: &Principal,
-    execution: ExecutionId,
+    (execution, is_limited): (ExecutionId, bool),
     after: Option<Positions>,
     reports: Reports,
     headers: &HeaderMap,
@@ -88,7 +89,10 @@ pub async fn watch(
     if !api.read_position.covers(&after) {
         log::ensure_reached(&api.host, &after).await?;
     }
+    let viewer = Viewer::of(api, principal);
     let mut feed = Feed {
+        execution,
+        is_limited,
         host: Arc::clone(&api.host),
         reader: api.reader.clone(),
         read_position: api.read_position.clone(),
@@ -101,7 +105,8 @@ pub async fn watch(
         finished: false,
         closed: false,
         requester: None,
-        payload_access: PayloadAccess::of(principal),
+        payload_reader: viewer.of_request(None, Target::Execution(execution)),
+        viewer,
         credential: Credential::of(api, principal, headers),
         slot,
         progress: None,
@@ -119,10 +124,8 @@ pub async fn watch(
     if feed.unread.is_empty() && feed.is_over() {
         return Ok(StatusCode::NO_CONTENT.into_response());
     }
-    let access = &feed.payload_access;
-    let requester = feed.requester.as_ref();
-    access.note_read(requester, Target::Execution(execution));
-    if reports != Reports::None && access.allows(requester) {
+    let may_read = feed.payload_reader.require().is_ok();
+    if reports != Reports::None && may_read {
         feed.progress = Some(api.feeds.progress.watch(&feed.aggregate));
     }
     let events = stream::unfold(feed, async |mut feed| {
@@ -139,6 +142,8 @@ struct Feed {
     reader: Reader,
     read_position: ReadPosition,
     feeds: Arc<Feeds>,
+    execution: ExecutionId,
+    is_limited: bool,
     aggregate: AggregateId,
     /// The position up to which the client has received all events.
     after: Positions,
@@ -151,7 +156,8 @@ struct Feed {
     finished: bool,
     /// Whether the feed is closed.
     closed: bool,
-    payload_access: PayloadAccess,
+    viewer: Viewer,
+    payload_reader: PayloadReader,
     /// The requester, which determines whether the client may see the payloads. It is initially unknown.
     requester: Option<Actor>,
     credential: Credential,
@@ -208,12 +214,15 @@ impl Feed {
     /// Returns the next message, or `None` if the feed is closed or the client's credential is no longer valid.
     async fn next(&mut self) -> Option<Message> {
         loop {
-            if self.closed || !self.credential.is_valid().await {
+            if self.closed || self.is_excluded() || !self.credential.is_valid().await {
                 return None;
             }
             // Send progress first, so that the step's completion does not overtake it.
             if let Some(report) = self.progress.as_mut().and_then(ProgressWatch::ready) {
-                return self.render_progress(report);
+                match self.render_progress(report) {
+                    Some(shown) => return Some(shown),
+                    None => continue,
+                }
             }
             match self.unread.pop() {
                 Ok(None) => {}
@@ -244,7 +253,10 @@ impl Feed {
                     biased;
                     () = shutdown.cancelled() => return None,
                     report = ProgressWatch::next(self.progress.as_mut()) => {
-                        return self.credential.is_valid().await.then(|| self.render_progress(report))?;
+                        match self.render_progress(report) {
+                            Some(shown) => return self.credential.is_valid().await.then_some(shown),
+                            None => continue,
+                        }
                     }
                     received = live.next() => received,
                     // Restart the loop, which checks the credential again.
@@ -260,17 +272,37 @@ impl Feed {
                 let is_erased = self.reader.is_erased(&self.aggregate).await;
                 return (!is_erased.unwrap_or(false)).then(|| self.close(TOO_SLOW));
             };
-            if self.secrets().is_some()
-                && secrets::add_event(&self.host, &mut self.collector, &item.recorded)
-                    .await
-                    .is_err()
-            {
+            if self.prepare_for(&item.recorded).await.is_err() {
                 return Some(self.close(UNREADABLE));
+            }
+            if self.is_excluded() {
+                return None;
             }
             if let Some(shown) = self.render_new_event(&item) {
                 return Some(shown);
             }
         }
+    }
+
+    /// Updates what the client may see of a new event.
+    async fn prepare_for(&mut self, event: &RecordedEvent) -> Result<(), Problem> {
+        if self.payload_reader.is_requester() {
+            return Ok(());
+        }
+        self.update_reader().await?;
+        secrets::add_event(&self.host, &mut self.collector, event).await
+    }
+
+    async fn update_reader(&mut self) -> Result<(), Problem> {
+        let reader = self
+            .viewer
+            .of_execution(self.execution, self.requester.as_ref());
+        self.payload_reader = reader.await?;
+        Ok(())
+    }
+
+    fn is_excluded(&self) -> bool {
+        self.is_limited && !self.payload_reader.may_read()
     }
 
     fn close(&mut self, reason: &str) -> Message {
@@ -302,7 +334,8 @@ impl Feed {
             self.head = Some(last.head());
             self.finished = finishes_execution(&last.event);
         }
-        if self.secrets().is_some() {
+        self.update_reader().await?;
+        if !self.payload_reader.is_requester() {
             if self.collector.version() == 0 {
                 secrets::wait_for_task(&self.host, &self.read_position, self.requester.as_ref())
                     .await?;
@@ -401,19 +434,24 @@ impl Feed {
         status: Option<Status>,
     ) -> Message {
         let reached = Positions::from(position).in_epoch(self.host.catalogue.log_epoch());
-        let payloads = self.payload_access.payloads(self.requester.as_ref());
+        // The read was noted when the feed started.
+        let payloads = self.payload_reader.payloads_recorded_by(drop);
         message(
             &reached,
             position,
             recorded,
             payloads,
-            self.secrets(),
+            self.secrets().as_deref(),
             status,
         )
     }
 
+    /// Returns `None` if the client may not see the report.
     fn render_progress(&self, mut report: StepProgress) -> Option<Message> {
         if let Some(secrets) = self.secrets() {
+            if secrets.has_personal_results() || !self.payload_reader.may_read() {
+                return None;
+            }
             for text in report
                 .message
                 .iter_mut()
@@ -429,8 +467,9 @@ impl Feed {
     }
 
     /// Returns the secrets to mask, or `None` for the requester.
-    fn secrets(&self) -> Option<&Secrets> {
-        (!self.payload_access.is_own(self.requester.as_ref())).then_some(&self.collector.secrets)
+    fn secrets(&self) -> Option<Cow<'_, Secrets>> {
+        let reader = &self.payload_reader;
+        (!reader.is_requester()).then(|| reader.hidden(&self.collector.secrets))
     }
 }
 

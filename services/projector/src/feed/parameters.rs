@@ -185,7 +185,7 @@ impl FeedParameters {
                 statuses: (!status_names.is_empty()).then_some(statuses),
             },
             voter: None,
-            owner: owner.cloned(),
+            is_limited: owner.is_some(),
         }
     }
 
@@ -235,11 +235,12 @@ fn may_read(principal: &Principal, event: EventName) -> bool {
 }
 
 /// The events that open an approval request, vote on it, or close it.
-pub const APPROVAL_EVENTS: [EventName; 8] = [
+pub const APPROVAL_EVENTS: [EventName; 9] = [
     EventName::StepBlocked,
     EventName::ExecutionApproved,
     EventName::ExecutionRejected,
     EventName::StepAnswered,
+    EventName::ApproversChanged,
     EventName::VoteLapsed,
     EventName::CancelRequested,
     EventName::ExecutionStopping,
@@ -247,7 +248,7 @@ pub const APPROVAL_EVENTS: [EventName; 8] = [
 ];
 
 /// Builds the filter for events that change what `principal` may vote on.
-pub fn approval_filter(principal: &Principal) -> Filter {
+pub fn approval_filter(principal: &Principal, owner: Option<&Actor>) -> Filter {
     let may_vote = Grant::ExecutionApprove.is_held_by(&principal.actor);
     let events = if may_vote {
         APPROVAL_EVENTS.into()
@@ -262,7 +263,7 @@ pub fn approval_filter(principal: &Principal) -> Filter {
             statuses: None,
         },
         voter: Some(principal.actor.clone()),
-        owner: None,
+        is_limited: owner.is_some(),
     }
 }
 

@@ -18,7 +18,7 @@ use axum::{
     },
 };
 use contracts::{
-    event::Event as LogEvent,
+    event::{Event as LogEvent, EventName},
     facts::Actor,
     position::{Position, Positions},
     problem::Problem,
@@ -49,7 +49,7 @@ use crate::{
         rows::StateAfterEvent,
     },
     external_planners, log,
-    payload_access::{PayloadAccess, Target},
+    payload_access::{PayloadReader, Target, Viewer},
     query_context::Api,
 };
 
@@ -58,17 +58,12 @@ pub struct Filter {
     pub event_filter: EventFilter,
     /// Limits the feed to events that change what this person may vote on.
     pub voter: Option<Actor>,
-    /// Limits the events of executions to those that this principal owns.
-    pub owner: Option<Actor>,
+    /// Whether the client gets only the events of the executions in whose audience it is.
+    pub is_limited: bool,
 }
 
 impl Filter {
-    fn matches(
-        &self,
-        recorded: &RecordedEvent,
-        state: Option<&StateAfterEvent>,
-        requester: Option<&Actor>,
-    ) -> bool {
+    fn matches(&self, recorded: &RecordedEvent, state: Option<&StateAfterEvent>) -> bool {
         let name = recorded.event.name();
         let aggregate = self.event_filter.aggregate.as_deref();
         let status = state.map(|state| state.status);
@@ -83,9 +78,14 @@ impl Filter {
                 .voter
                 .as_ref()
                 .is_none_or(|voter| super::parameters::affects_voter(voter, recorded, state))
-            && self.owner.as_ref().is_none_or(|owner| {
-                name.aggregate().in_catalogue() || requester.is_some_and(|it| owner.owns(it))
-            })
+    }
+
+    /// Someone who could vote on a request must learn that it has ended, even if that removes them from the audience.
+    fn permits(&self, name: EventName, reader: &PayloadReader) -> bool {
+        !self.is_limited
+            || name.aggregate().in_catalogue()
+            || reader.is_in_audience()
+            || (reader.is_former_decider() && super::parameters::APPROVAL_EVENTS.contains(&name))
     }
 }
 
@@ -141,7 +141,7 @@ pub async fn watch(
         greeting_sent: false,
         closed: false,
         heartbeat: Instant::now() + HEARTBEAT,
-        payload_access: PayloadAccess::of(principal),
+        viewer: Viewer::of(api, principal),
         request: RequestAccess::current(),
         credential: Credential::of(api, principal, headers),
         shutdown: api.host.shutdown.clone(),
@@ -177,7 +177,7 @@ struct Feed {
     greeting_sent: bool,
     closed: bool,
     heartbeat: Instant,
-    payload_access: PayloadAccess,
+    viewer: Viewer,
     request: Option<Arc<RequestAccess>>,
     credential: Credential,
     shutdown: CancellationToken,
@@ -338,18 +338,26 @@ impl Feed {
             return None;
         }
         self.reached.advance(position);
-        if !self.filter.matches(recorded, state, requester) {
-            return None;
-        }
+        let Ok(reader) = self.reader_if_sent(recorded, state, requester).await else {
+            return Some(self.close(UNREADABLE));
+        };
+        let reader = reader?;
         self.heartbeat = Instant::now() + HEARTBEAT;
-        self.record_read(recorded, requester);
-        let payloads = self.payload_access.payloads(requester);
+        let is_work = recorded.subject.aggregate.kind() == AggregateKind::Execution
+            || matches!(recorded.event, LogEvent::ScheduleCreated(_));
+        let payloads = reader.payloads_recorded_by(|read| {
+            if let Some(request) = &self.request
+                && is_work
+            {
+                request.record(read);
+            }
+        });
         let status = state.map(|state| state.status);
-        let secrets = if self.payload_access.is_own(requester) {
+        let secrets = if reader.is_requester() {
             None
         } else {
             match log::unless_erased(self.secrets.for_event(recorded, state, requester).await) {
-                Ok(secrets) => secrets?,
+                Ok(secrets) => secrets?.map(|it| reader.hidden(it)),
                 Err(_) => return Some(self.close(UNREADABLE)),
             }
         };
@@ -358,26 +366,34 @@ impl Feed {
             position,
             recorded,
             payloads,
-            secrets,
+            secrets.as_deref(),
             status,
         ))
     }
 
-    /// Records that an event is sent with its payload, if it belongs to another principal's work.
-    fn record_read(&self, recorded: &RecordedEvent, requester: Option<&Actor>) {
-        let read = if let LogEvent::ScheduleCreated(created) = &recorded.event {
-            let target = Target::Schedule(&created.schedule_id);
-            self.payload_access.foreign_read(Some(&created.by), target)
-        } else if recorded.subject.aggregate.kind() == AggregateKind::Execution {
-            self.payload_access.foreign_read(requester, Target::Any)
-        } else {
-            None
-        };
-        if let Some(request) = &self.request
-            && let Some(read) = read
-        {
-            request.record(read);
+    /// Returns the client's reader for an event, or `None` if the event is not sent.
+    async fn reader_if_sent(
+        &mut self,
+        recorded: &RecordedEvent,
+        state: Option<&StateAfterEvent>,
+        requester: Option<&Actor>,
+    ) -> Result<Option<PayloadReader>, Problem> {
+        if !self.filter.matches(recorded, state) {
+            return Ok(None);
         }
+        let aggregate = &recorded.subject.aggregate;
+        let reader = if aggregate.kind() == AggregateKind::Execution
+            && let Some(id) = aggregate.execution_id()
+        {
+            self.viewer.of_listed(id, requester, Target::Any).await?
+        } else if let LogEvent::ScheduleCreated(created) = &recorded.event {
+            let target = Target::Schedule(created.schedule_id.clone());
+            self.viewer.of_request(Some(&created.by), target)
+        } else {
+            self.viewer.of_request(requester, Target::Any)
+        };
+        let is_sent = self.filter.permits(recorded.event.name(), &reader);
+        Ok(is_sent.then_some(reader))
     }
 
     /// Returns a message that reports the client's position without an event.

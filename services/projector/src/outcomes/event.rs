@@ -79,7 +79,8 @@ async fn load(
     }
     let secrets = secrets::of_history(api, &events).await?;
     let catalogue = api.host.catalogue.unconfirmed();
-    let summaries = Summaries::of_history(&events, &catalogue, &secrets).ok_or_else(corrupt)?;
+    let summaries = Summaries::of_history(&events, &catalogue, &secrets.for_account_owner())
+        .ok_or_else(corrupt)?;
     let first = events.first().ok_or_else(corrupt)?;
     Ok(Some(describe(due, first, record, summaries.execution)))
 }

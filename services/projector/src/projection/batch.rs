@@ -319,6 +319,7 @@ impl<'e> Batch<'_, 'e> {
         if let Some(row) = row(&fold, self.catalogue) {
             fold.waiting = !row.approvals.is_empty();
             fold.skills = row.skills();
+            let _ = fold.audience.take_changes(&row.approvals);
         }
         Ok(fold)
     }

@@ -21,8 +21,8 @@ use super::{
 };
 use crate::{
     database::read::approvals::{ApprovalCursor, ApprovalFilter, PendingApproval},
-    log,
-    payload_access::{PayloadAccess, Target},
+    log, ownership,
+    payload_access::{PayloadReader, Target, Viewer},
     query_context::Api,
     secrets, summaries,
 };
@@ -51,6 +51,7 @@ pub async fn list(
         execution: input.execution_id,
         voter: may_vote.then(|| principal.actor.clone()),
         all: input.all == Some(true),
+        audience: ownership::limit(principal, OperationName::ApprovalList).cloned(),
         now: api.host.now(),
     };
     let mut page = api
@@ -60,20 +61,19 @@ pub async fn list(
     let next_cursor = page
         .continues_after()
         .map(|last| list_id.cursor_after(&key(&last.summary)));
-    mask_task_secrets(api, principal, &mut page.items).await?;
+    let target = input.execution_id.map_or(Target::Any, Target::Execution);
+    mask_task_secrets(api, principal, &target, &mut page.items).await?;
     let summaries = page.items.iter_mut().map(|it| &mut it.summary);
     let rejections = summaries.flat_map(|it| it.rejections.iter_mut().flatten());
     let rejections = rejections.collect();
     similar::mask_reasons(api, &principal.workspace, rejections).await?;
-    let access = PayloadAccess::of(principal);
-    let target = input.execution_id.map_or(Target::Any, Target::Execution);
     // The list must stay available while the broker is not, so the catalog is not confirmed.
     let catalogue = api.host.catalogue.unconfirmed();
     let workspace = &principal.workspace;
     let principals = api.authenticator.principals();
     let approvers = Approvers::of(workspace, catalogue.principals(), principals);
-    // Thresholds are part of the policy.
-    let bundle = if Grant::PolicyRead.is_held_by(&principal.actor)
+    // Thresholds are part of the policy, but an approver must know how much of a budget a call uses.
+    let bundle = if (may_vote || Grant::PolicyRead.is_held_by(&principal.actor))
         && page.items.iter().any(|it| it.budget_facts.is_some())
     {
         api.engines.outlines.of(workspace, &catalogue).await
@@ -99,13 +99,24 @@ pub async fn list(
         summary.quorum_unreachable = (!is_reachable).then_some(true);
         item
     };
+    let viewer = Viewer::of(api, principal);
+    let mut items = Vec::new();
+    for item in page.items {
+        let id = item.summary.execution_id;
+        let reader = viewer.of_listed(id, item.requester.as_ref(), target.clone());
+        let reader = reader.await?;
+        let task_reader = match &item.task {
+            // The user's request is what an approver compares a call with.
+            Some(task) if reader.is_requester() || !reader.is_in_audience() => {
+                viewer.of_request(task.agent.as_ref(), target.clone())
+            }
+            Some(_) | None => reader.clone(),
+        };
+        items.push(redact_for_caller(&reader, &task_reader, with_details(item)));
+    }
     Ok(ListOutput {
         next_cursor,
-        items: page
-            .items
-            .into_iter()
-            .map(|it| redact_for_caller(&access, target, with_details(it)))
-            .collect(),
+        items,
         total: page.total,
         position: Some(page.position),
     })
@@ -190,6 +201,7 @@ fn outline(
 async fn mask_task_secrets(
     api: &Api,
     principal: &Principal,
+    target: &Target,
     items: &mut Vec<PendingApproval>,
 ) -> Result<(), Problem> {
     let tasks: BTreeSet<_> = items
@@ -225,7 +237,8 @@ async fn mask_task_secrets(
             if !secrets.is_empty() {
                 let id = summary.execution_id;
                 if derived.as_ref().is_none_or(|it: &(_, _)| it.0 != id) {
-                    derived = Some((id, summaries::read(api, principal, id).await?.1));
+                    let loaded = summaries::load(api, principal, id, target.clone());
+                    derived = Some((id, loaded.await?));
                 }
                 let call = derived
                     .as_ref()
@@ -240,17 +253,14 @@ async fn mask_task_secrets(
 
 /// Returns the entry as shown to the caller, omitting the inputs if the caller may not see them.
 fn redact_for_caller(
-    access: &PayloadAccess,
-    target: Target<'_>,
+    reader: &PayloadReader,
+    task_reader: &PayloadReader,
     item: PendingApproval,
 ) -> ApprovalSummary {
     let PendingApproval {
-        mut summary,
-        requester,
-        task,
-        ..
+        mut summary, task, ..
     } = item;
-    summary.task = task.map(|it| super::task_list::redact(access, target, it));
+    summary.task = task.map(|it| super::task_list::redact(task_reader, it.overview));
     if summary
         .task
         .as_ref()
@@ -258,9 +268,7 @@ fn redact_for_caller(
     {
         summary.standing = None;
     }
-    if access.allows(requester.as_ref()) {
-        access.note_read(requester.as_ref(), target);
-    } else {
+    if reader.require().is_err() {
         summary.summary.iter_mut().for_each(::summary::hide_values);
         summary.inputs = None;
         summary.inputs_are_cut = None;

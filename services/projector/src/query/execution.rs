@@ -19,6 +19,7 @@ use domain::{
     execution::Execution,
     record::{self, explanation, progress::Progress},
 };
+use masking::Secrets;
 
 use super::{Findings, cursor::ListId};
 use crate::{
@@ -27,7 +28,7 @@ use crate::{
     log,
     measures::Measure,
     ownership,
-    payload_access::{PayloadAccess, Target},
+    payload_access::{PayloadReader, Target, Viewer},
     query_context::Api,
     secrets, summaries,
 };
@@ -36,68 +37,58 @@ pub async fn get(api: &Api, principal: &Principal, input: GetInput) -> Result<Ge
     let id = input.execution_id;
     let owner = ownership::limit(principal, OperationName::ExecutionGet);
     ownership::require(api, principal, owner, id).await?;
-    let (mut output, history) = read(api, principal, &input).await?;
+    let viewer = Viewer::of(api, principal);
+    let (mut output, history) = read(api, principal, &viewer, &input).await?;
     let requester = output.execution.actor.as_ref();
-    if is_masked_for(principal, &output) {
+    let reader = viewer.of_execution(id, requester).await?;
+    // A channel repeats to a thread what it reads, so even its own executions are masked.
+    let is_masked = !reader.is_requester()
+        || output.execution.message.is_some()
+        || input.reveal_secrets == Some(false);
+    if is_masked {
         secrets::wait_for_task(&api.host, &api.read_position, requester).await?;
     } else if input.include_summaries == Some(true) && secrets::task_of(requester).is_some() {
         // Summaries are masked for the requester too, but it knows the secrets, so its call need not fail.
         api.read_position.refresh().await;
     }
     crate::external_planners::explain(api, &principal.workspace, &mut output).await;
-    let target = Target::Execution(id);
     let summaries = match &history {
         _ if input.include_summaries != Some(true) => None,
-        Some(history) => summaries::of_history(api, principal, &history.events, target).await?,
-        None => summaries::load(api, principal, id, target).await?,
+        Some(history) => summaries::of_history(api, &reader, &history.events).await?,
+        None => summaries::load(api, principal, id, Target::Execution(id)).await?,
     };
-    mask_secrets(api, principal, &input, history, &mut output).await?;
+    if is_masked {
+        let secrets = if let Some(history) = history {
+            secrets::of_history(api, &history.events).await?
+        } else {
+            let execution = AggregateId::execution(principal.workspace.clone(), id);
+            secrets::of_execution(api, &execution).await?
+        };
+        mask_secrets(principal, &reader, &secrets, &input, &mut output)?;
+    }
     (output.summary, output.calls) = summaries.map(|it| (it.execution, it.calls)).unzip();
     Ok(output)
 }
 
-fn is_masked_for(principal: &Principal, output: &GetOutput) -> bool {
-    let record = &output.execution;
-    // A channel repeats to a thread what it reads, so even its own executions are masked.
-    record.message.is_some() || !PayloadAccess::of(principal).is_own(record.actor.as_ref())
-}
-
-async fn mask_secrets(
-    api: &Api,
+fn mask_secrets(
     principal: &Principal,
+    reader: &PayloadReader,
+    secrets: &Secrets,
     input: &GetInput,
-    history: Option<log::History>,
     output: &mut GetOutput,
 ) -> Result<(), Problem> {
-    let id = input.execution_id;
-    let access = PayloadAccess::of(principal);
-    let requester = output.execution.actor.clone();
-    let is_own = access.is_own(requester.as_ref());
-    let message = output.execution.message.clone();
-    if !is_masked_for(principal, output) {
-        return Ok(());
-    }
-    let secrets = if let Some(history) = history {
-        secrets::of_history(api, &history.events).await?
-    } else {
-        secrets::of_execution(
-            api,
-            &AggregateId::execution(principal.workspace.clone(), id),
-        )
-        .await?
-    };
     if input.reveal_secrets == Some(true) {
-        access.read(requester.as_ref(), Target::Execution(id))?;
+        reader.require()?;
     }
     // A planner copies values from the intent's text into its draft.
     let is_drafting = output.execution.status == Status::AwaitingDraft
         && Grant::PlanDraft.is_held_by(&principal.actor);
-    if !input.reveal_secrets.unwrap_or(is_drafting) {
-        output.secrets_masked = secrets::mask(&secrets, output)?.then_some(true);
-    } else if secrets::mask(&secrets, &mut output.clone())? {
-        PayloadAccess::note_reveal(requester.as_ref(), id);
+    if input.reveal_secrets.unwrap_or(is_drafting) {
+        return reader.reveal(secrets, output);
     }
-    if is_own {
+    let message = output.execution.message.clone();
+    output.secrets_masked = reader.mask(secrets, output)?.then_some(true);
+    if reader.is_requester() {
         // A phone number can resemble a card number.
         output.execution.message = message;
     }
@@ -108,6 +99,7 @@ async fn mask_secrets(
 async fn read(
     api: &Api,
     principal: &Principal,
+    viewer: &Viewer,
     input: &GetInput,
 ) -> Result<(GetOutput, Option<log::History>), Problem> {
     let at_least = input.at_least.as_ref();
@@ -120,13 +112,12 @@ async fn read(
     let position = history.position.clone();
     if input.include_payloads == Some(true) {
         let requester = crate::history::requester(&history.events);
-        PayloadAccess::of(principal).read(requester, Target::Execution(input.execution_id))?;
+        let reader = viewer.of_execution(input.execution_id, requester).await?;
+        reader.require()?;
         // A corrupt history has no values to show.
         if let Some(known) = Execution::fold(&history.events).valid_state() {
-            return Ok((
-                record::with_payloads(known, &history.events, position),
-                Some(history),
-            ));
+            let output = reader.values(known, &history.events, position)?;
+            return Ok((output, Some(history)));
         }
     }
     // `from_events` fails if the first event is invalid, so report the execution as corrupt.
@@ -231,7 +222,8 @@ pub async fn list(
     let at_least = input.at_least.clone();
     let is_counted = input.count_by_status == Some(true);
     let has_summaries = input.include_summaries == Some(true);
-    let execution_filter = build_filter(principal, input);
+    let all_payloads = Viewer::of(api, principal).of_request(None, Target::Any);
+    let execution_filter = build_filter(principal, &all_payloads, input);
     api.read_position.wait_for_lists(at_least.as_ref()).await?;
     let _permit = api.limiter.acquire(principal).await?;
     let (mut page, counts) = api
@@ -240,7 +232,7 @@ pub async fn list(
         .await?;
     if execution_filter.search.is_some() {
         // A match reveals an input value.
-        PayloadAccess::of(principal).note_read(None, Target::Any);
+        all_payloads.payloads();
     }
     if has_summaries {
         summaries::add_to_list(api, principal, &mut page.items).await;
@@ -276,7 +268,11 @@ pub async fn list(
     })
 }
 
-fn build_filter(principal: &Principal, input: ListInput) -> ExecutionFilter {
+fn build_filter(
+    principal: &Principal,
+    all_payloads: &PayloadReader,
+    input: ListInput,
+) -> ExecutionFilter {
     ExecutionFilter {
         statuses: {
             let more = input.statuses.iter().flat_map(Several::iter);
@@ -304,7 +300,7 @@ fn build_filter(principal: &Principal, input: ListInput) -> ExecutionFilter {
         search: input.search.map(|text| Search {
             text,
             reader: principal.actor.clone(),
-            reads_all_payloads: PayloadAccess::of(principal).allows(None),
+            reads_all_payloads: all_payloads.may_read(),
         }),
         segment: input.segment.as_deref().and_then(Measure::parse),
         outcome_unknown: input.may_have_been_done,

@@ -49,7 +49,7 @@ use serde_json::{Map, Value};
 use self::{engines::Bundle, reevaluate::Basis};
 use crate::{
     log::{self, History},
-    payload_access::{PayloadAccess, Target},
+    payload_access::Viewer,
     query_context::Api,
     secrets,
 };
@@ -89,13 +89,12 @@ pub async fn explain(
         .engines
         .evaluate(evaluation_permit, bundle, explain_with);
     let mut output = explained.await??;
-    let access = PayloadAccess::of(principal);
-    let target = Target::Execution(input.execution_id);
-    protect_input_values(&mut output, || {
-        access.read(requester.as_ref(), target).is_ok()
-    });
-    if !access.is_own(requester.as_ref()) {
-        secrets::mask(&secrets, &mut output)?;
+    let viewer = Viewer::of(api, principal);
+    let reader = viewer.of_execution(input.execution_id, requester.as_ref());
+    let reader = reader.await?;
+    protect_input_values(&mut output, || reader.require().is_ok());
+    if !reader.is_requester() {
+        reader.mask(&secrets, &mut output)?;
     }
     output.position = Some(position);
     Ok(output)

@@ -15,9 +15,8 @@ use super::{Findings, cursor::ListId};
 use crate::{
     database::read::schedules::{ScheduleFilter, StoredSchedule},
     ownership,
-    payload_access::{PayloadAccess, Target},
+    payload_access::{PayloadReader, Target, Viewer},
     query_context::Api,
-    secrets,
 };
 
 pub async fn list(
@@ -46,7 +45,8 @@ pub async fn list(
         .await?;
     let last = page.continues_after();
     let next_cursor = last.map(|last| list_id.cursor_after(last.created.schedule_id.as_str()));
-    let access = (input.include_payloads == Some(true)).then(|| PayloadAccess::of(principal));
+    let viewer = Viewer::of(api, principal);
+    let has_payloads = input.include_payloads == Some(true);
     let now = api.host.now();
     let items = page.items.into_iter();
     let catalogue = api.host.catalogue.unconfirmed();
@@ -54,12 +54,13 @@ pub async fn list(
         let is_revoked = catalogue
             .principals()
             .is_revoked(&principal.workspace, &found.created.by);
-        let is_own = PayloadAccess::of(principal).is_own(Some(&found.created.by));
+        let target = Target::Schedule(found.created.schedule_id.clone());
+        let reader = viewer.of_request(Some(&found.created.by), target);
         let mut collector = SecretCollector::default();
         collector.add_schedule(&found.created, &principal.workspace, &catalogue);
-        let mut summary = build_summary(found, access.as_ref(), now)?;
-        if !is_own {
-            secrets::mask(&collector.secrets, &mut summary)?;
+        let mut summary = build_summary(found, has_payloads.then_some(&reader), now)?;
+        if !reader.is_requester() {
+            reader.mask(&collector.secrets, &mut summary)?;
         }
         if is_revoked {
             summary.owner_revoked = Some(true);
@@ -78,7 +79,7 @@ pub async fn list(
 /// Builds a schedule's summary, including its draft and metadata if the caller requested them.
 fn build_summary(
     found: StoredSchedule,
-    access: Option<&PayloadAccess>,
+    reader: Option<&PayloadReader>,
     now: Timestamp,
 ) -> Result<ScheduleSummary, Problem> {
     let StoredSchedule {
@@ -88,8 +89,8 @@ fn build_summary(
     } = found;
     let mut shown = summary(&created, disabled.as_ref(), now);
     shown.last_run = last_run;
-    if let Some(access) = access {
-        access.read(Some(&created.by), Target::Schedule(&created.schedule_id))?;
+    if let Some(reader) = reader {
+        reader.require()?;
         shown.draft = created.draft;
         shown.metadata = created.metadata;
     }

@@ -32,7 +32,7 @@ use super::{
 use crate::{
     database::read::executions::{ExecutionCursor, ExecutionFilter, PageStart},
     log, ownership,
-    payload_access::{PayloadAccess, Target},
+    payload_access::{Target, Viewer},
     query_context::Api,
     secrets, summaries,
 };
@@ -55,9 +55,9 @@ pub async fn get(api: &Api, principal: &Principal, input: GetInput) -> Result<Ge
         .await
         .map_err(log::load_error)?;
     check_owner(principal, &catalogue, &task, id)?;
-    let access = PayloadAccess::of(principal);
     let agent = task.access.agent();
-    let is_masked = !access.is_own(agent.as_ref());
+    let reader = Viewer::of(api, principal).of_request(agent.as_ref(), Target::Any);
+    let is_masked = !reader.is_requester();
     if is_masked {
         secrets::wait_for_all(&api.host, &api.read_position).await?;
     }
@@ -72,9 +72,12 @@ pub async fn get(api: &Api, principal: &Principal, input: GetInput) -> Result<Ge
         return Err(Problem::of(Code::TaskNotFound));
     }
 
-    if agent.is_some() {
-        access.note_read(agent.as_ref(), Target::Any);
-    }
+    // An implicit task has no payloads of its own.
+    let payloads = reader.payloads_recorded_by(|read| {
+        if agent.is_some() {
+            access::note(read);
+        }
+    });
     let settings = catalogue
         .active_policy(workspace)
         .map(|it| &it.bundle.tasks);
@@ -82,13 +85,7 @@ pub async fn get(api: &Api, principal: &Principal, input: GetInput) -> Result<Ge
         LIFETIME_MS_DEFAULT,
         contracts::task::TaskSettings::implicit_lifetime_ms,
     );
-    let mut record = view::record(
-        &task,
-        id,
-        lifetime_ms,
-        access.payloads(agent.as_ref()),
-        api.host.now(),
-    );
+    let mut record = view::record(&task, id, lifetime_ms, payloads, api.host.now());
     record
         .standing_approvals
         .retain(|it| !standing::has_lapsed(it, &catalogue, workspace));
@@ -106,7 +103,7 @@ pub async fn get(api: &Api, principal: &Principal, input: GetInput) -> Result<Ge
         for declared in record.declared_steps.iter().flatten() {
             collector.add_declared(&declared.step, workspace, &catalogue);
         }
-        secrets::mask(&collector.secrets, &mut record)?;
+        reader.mask(&collector.secrets, &mut record)?;
     }
     Ok(GetOutput {
         timeline: timeline(api, principal, &page.items, &mut record).await?,
@@ -174,7 +171,7 @@ async fn timeline(
     listed: &[ExecutionSummary],
     task: &mut TaskRecord,
 ) -> Result<Vec<TaskExecution>, Problem> {
-    let access = PayloadAccess::of(principal);
+    let viewer = Viewer::of(api, principal);
     let mut entries = Vec::new();
     let shared = secrets::of_task(api, &principal.workspace, task.task_id).await?;
     for summary in listed {
@@ -185,11 +182,11 @@ async fn timeline(
             continue;
         };
         let requester = Some(known.requester());
-        access.note_read(requester, Target::Any);
-        let payloads = access.payloads(requester);
-        let summaries = summaries::of_history(api, principal, &events, Target::Any).await?;
+        let reader = viewer.of_listed(known.id, requester, Target::Any).await?;
+        let payloads = reader.payloads();
+        let summaries = summaries::of_history(api, &reader, &events).await?;
         let (summary, calls) = summaries.map(|it| (it.execution, it.calls)).unzip();
-        if access.is_own(requester) {
+        if reader.is_requester() {
             let entry = view::execution(&known, payloads, |_| {});
             entries.push(TaskExecution {
                 summary,
@@ -204,8 +201,8 @@ async fn timeline(
             shared.mask_data(inputs);
         });
         for secrets in [&secrets, &shared] {
-            secrets::mask(secrets, &mut entry)?;
-            secrets::mask(secrets, task)?;
+            reader.mask(secrets, &mut entry)?;
+            reader.mask(secrets, task)?;
         }
         entries.push(TaskExecution {
             summary,

@@ -12,9 +12,9 @@ use contracts::{
 
 use super::{Findings, cursor::ListId};
 use crate::{
-    database::read::tasks::{ListedTask, TaskFilter},
+    database::read::tasks::TaskFilter,
     log, ownership,
-    payload_access::{PayloadAccess, Target},
+    payload_access::{PayloadReader, Target, Viewer},
     query_context::Api,
     secrets,
 };
@@ -32,9 +32,9 @@ pub async fn list(
     api.read_position
         .wait_for_lists(input.at_least.as_ref())
         .await?;
-    let access = PayloadAccess::of(principal);
+    let viewer = Viewer::of(api, principal);
     // A match would reveal the end user of a task whose personal data is hidden.
-    let is_limited = (input.end_user.is_some() && !access.allows(None))
+    let is_limited = (input.end_user.is_some() && !viewer.of_request(None, Target::Any).may_read())
         || ownership::limit(principal, OperationName::TaskList).is_some();
     let filter = TaskFilter {
         workspace: principal.workspace.clone(),
@@ -53,7 +53,8 @@ pub async fn list(
         let secrets = secrets::of_task(api, &principal.workspace, task.overview.task_id).await;
         if let Some(secrets) = log::unless_erased(secrets)? {
             secrets::mask(&secrets, &mut task.overview)?;
-            items.push(redact(&access, Target::Any, task));
+            let reader = viewer.of_request(task.agent.as_ref(), Target::Any);
+            items.push(redact(&reader, task.overview));
         }
     }
     Ok(ListOutput {
@@ -81,9 +82,15 @@ pub async fn standing_approvals(
     api.read_position
         .wait_for_lists(input.at_least.as_ref())
         .await?;
+    let audience = ownership::limit(principal, OperationName::TaskApprovalList);
     let page = api
         .reader
-        .standing_approvals(&principal.workspace, api.host.now(), after, limit)
+        .standing_approvals(
+            (&principal.workspace, audience),
+            api.host.now(),
+            after,
+            limit,
+        )
         .await?;
     let last = page.continues_after().map(|it| &it.approval);
     Ok(ApprovalListOutput {
@@ -96,15 +103,11 @@ pub async fn standing_approvals(
 }
 
 /// Returns a task as the caller may see it.
-pub(super) fn redact(
-    access: &PayloadAccess,
-    target: Target<'_>,
-    mut task: ListedTask,
-) -> TaskOverview {
-    if access.read(task.agent.as_ref(), target).is_err() {
-        task.overview.remove_personal_data();
+pub(super) fn redact(reader: &PayloadReader, mut task: TaskOverview) -> TaskOverview {
+    if reader.require().is_err() {
+        task.remove_personal_data();
     }
-    task.overview
+    task
 }
 
 fn key(task: &TaskOverview) -> String {

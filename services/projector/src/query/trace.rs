@@ -23,7 +23,7 @@ use crate::{
     database::read::traces::TraceFilter,
     history::requester,
     log, ownership,
-    payload_access::{PayloadAccess, Target},
+    payload_access::{PayloadReader, Viewer},
     query_context::Api,
     secrets,
 };
@@ -37,8 +37,10 @@ pub async fn get(api: &Api, principal: &Principal, input: GetInput) -> Result<Ge
     }
     let at_least = input.at_least.as_ref();
     let history = log::execution(api, principal, input.execution_id, at_least).await?;
-    let payloads = payloads(principal, &input, requester(&history.events))?;
-    let mut entries = entries(&history.events, payloads);
+    let requester = requester(&history.events);
+    let viewer = Viewer::of(api, principal);
+    let reader = viewer.of_execution(input.execution_id, requester).await?;
+    let mut entries = entries(&history.events, payloads(&reader, &input)?);
     let after = input.after.map_or(0, u64::from);
     entries.retain(|entry| {
         entry.version.is_some_and(|version| version > after)
@@ -47,14 +49,13 @@ pub async fn get(api: &Api, principal: &Principal, input: GetInput) -> Result<Ge
     let max_entries = input.limit.and_then(|limit| usize::try_from(limit).ok());
     let more = max_entries.is_some_and(|max_entries| entries.len() > max_entries);
     entries.truncate(max_entries.unwrap_or(usize::MAX));
-    let requester = requester(&history.events);
-    let is_masked = prepare_masking(api, principal, requester).await?
+    let is_masked = prepare_masking(api, &reader, &input, requester).await?
         && protect(
             &mut entries,
             &secrets::of_history(api, &history.events).await?,
             &input,
-            requester,
-        );
+            &reader,
+        )?;
     Ok(GetOutput {
         secrets_masked: is_masked.then_some(true),
         execution_id: input.execution_id,
@@ -67,10 +68,11 @@ pub async fn get(api: &Api, principal: &Principal, input: GetInput) -> Result<Ge
 /// Returns whether the trace is masked for this caller, and if so, waits until its secrets are known.
 async fn prepare_masking(
     api: &Api,
-    principal: &Principal,
+    reader: &PayloadReader,
+    input: &GetInput,
     requester: Option<&Actor>,
 ) -> Result<bool, Problem> {
-    if PayloadAccess::of(principal).is_own(requester) {
+    if reader.is_requester() && input.reveal_secrets != Some(false) {
         return Ok(false);
     }
     secrets::wait_for_task(&api.host, &api.read_position, requester).await?;
@@ -98,7 +100,10 @@ async fn get_page(
     };
     api.read_position.wait_for(Some(&last.into())).await?;
     let requester_actor = api.reader.requester(&aggregate).await?;
-    let payloads = payloads(principal, input, requester_actor.as_ref())?;
+    let requester = requester_actor.as_ref();
+    let viewer = Viewer::of(api, principal);
+    let reader = viewer.of_execution(input.execution_id, requester).await?;
+    let payloads = payloads(&reader, input)?;
     let _permit = api.limiter.acquire(principal).await?;
     let filter = TraceFilter {
         aggregate: &aggregate,
@@ -115,14 +120,13 @@ async fn get_page(
         .filter_map(|(event, status)| entry(event, *status, payloads))
         .collect();
     position.advance(last);
-    let requester = requester_actor.as_ref();
-    let is_masked = prepare_masking(api, principal, requester).await?
+    let is_masked = prepare_masking(api, &reader, input, requester).await?
         && protect(
             &mut entries,
             &secrets::of_execution(api, &aggregate).await?,
             input,
-            requester,
-        );
+            &reader,
+        )?;
     Ok(Some(GetOutput {
         secrets_masked: is_masked.then_some(true),
         execution_id: input.execution_id,
@@ -132,24 +136,30 @@ async fn get_page(
     }))
 }
 
-/// Masks another principal's secrets, or notes that they are revealed. Returns whether any were masked.
+/// Masks the secrets, or notes that they are revealed. Returns whether any were masked.
 fn protect(
     entries: &mut [TraceEntry],
     secrets: &Secrets,
     input: &GetInput,
-    requester: Option<&Actor>,
-) -> bool {
-    let mut parts = entries
+    reader: &PayloadReader,
+) -> Result<bool, Problem> {
+    let hidden = reader.hidden(secrets);
+    // Clients check payloads against their digests, so only personal results are masked by default.
+    let is_revealed = input.include_payloads == Some(true)
+        && input
+            .reveal_secrets
+            .unwrap_or(!hidden.has_personal_results());
+    let parts = entries
         .iter_mut()
         .flat_map(|it| [&mut it.metadata, &mut it.payload])
         .flatten();
-    if input.include_payloads != Some(true) || input.reveal_secrets == Some(false) {
-        return parts.fold(false, |found, it| secrets.mask_fields(it) | found);
+    if is_revealed {
+        for part in parts {
+            reader.reveal(secrets, part)?;
+        }
+        return Ok(false);
     }
-    if parts.any(|it| secrets.mask_fields(&mut it.clone())) {
-        PayloadAccess::note_reveal(requester, input.execution_id);
-    }
-    false
+    Ok(parts.fold(false, |found, it| hidden.mask_fields(it) | found))
 }
 
 /// Builds the entry for a single event. The status is passed in, because it depends on earlier events.
@@ -162,14 +172,10 @@ fn next_after(entries: &[TraceEntry], more: bool) -> Option<u64> {
     if more { entries.last()?.version } else { None }
 }
 
-fn payloads(
-    principal: &Principal,
-    input: &GetInput,
-    requester: Option<&Actor>,
-) -> Result<Payloads, Problem> {
-    if input.include_payloads != Some(true) {
-        return Ok(Payloads::Masked);
+fn payloads(reader: &PayloadReader, input: &GetInput) -> Result<Payloads, Problem> {
+    if input.include_payloads == Some(true) {
+        reader.require()
+    } else {
+        Ok(Payloads::Masked)
     }
-    PayloadAccess::of(principal).read(requester, Target::Execution(input.execution_id))?;
-    Ok(Payloads::Full)
 }

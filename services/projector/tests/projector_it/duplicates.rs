@@ -5,7 +5,7 @@ use domain::{execution::intake, record::open_approvals};
 use serde_json::{Value, json};
 
 use super::{
-    in_process::{AUDITOR, Caller, REQUESTER, VOTER, World},
+    in_process::{AUDITOR, Caller, READER, REQUESTER, VOTER, World},
     queries::text,
     skills::{install, signed, trusting},
     story::ballot,
@@ -71,12 +71,11 @@ async fn approver_sees_the_requested_action_and_identical_steps() {
         [named(other, "waiting"), named(done, "completed")]
     );
     assert_eq!(alike(&waiting(&voter, &world, more).await), []);
-    // Inputs follow the rule for all payloads: the requester sees them, and so does a caller with the grants.
-    assert_eq!(
-        waiting(&requester, &world, one).await["inputs"]["minor"],
-        2450
-    );
-    let masked = waiting(&voter, &world, one).await;
+    // Inputs follow the rule for all payloads: the audience sees them, and so does a caller with the grants.
+    for member in [&requester, &voter] {
+        assert_eq!(waiting(member, &world, one).await["inputs"]["minor"], 2450);
+    }
+    let masked = waiting(&projector.caller(READER), &world, one).await;
     assert!(masked.get("inputs").is_none(), "{masked:#}");
     assert_eq!(masked["amount"], item["amount"]);
     assert_eq!(masked["alike"], item["alike"]);

@@ -364,6 +364,11 @@ impl Rules {
         self.0 >= 5
     }
 
+    /// Rules 5 and later reject an intent that only records a channel's denial.
+    pub const fn record_denied_messages(self) -> bool {
+        self.0 >= 5
+    }
+
     /// Returns the evaluator version that new plans record for their conditions.
     pub const fn condition_engine(self) -> u32 {
         if self.0 < 3 { 1 } else { CONDITION_ENGINE }

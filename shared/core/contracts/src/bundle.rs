@@ -8,6 +8,7 @@ use serde_json::{Map, Value};
 
 use crate::{
     canonical::{Digest, NotCanonical, Version},
+    facts::Eligible,
     limit::{InputType, Limit},
     plan::{Finding, RiskTier},
     task::TaskSettings,
@@ -61,6 +62,9 @@ pub struct Bundle {
     /// requires approval.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub trial: BTreeSet<String>,
+    /// The members of each team that `@approvers` can name as `team:<name>`. A waiting step follows their changes.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub teams: BTreeMap<String, BTreeSet<Eligible>>,
     /// The settings of `controlplane hook`. Policies cannot read them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub hook: Option<HookSettings>,
@@ -87,6 +91,8 @@ pub struct PendingEdit {
     pub visible: BTreeMap<String, VisibleInput>,
     pub limits: BTreeMap<String, Limit>,
     pub trial: BTreeSet<String>,
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub teams: BTreeMap<String, BTreeSet<Eligible>>,
     /// The digest of the project file that contains the edit.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub source: Option<Digest>,
@@ -202,6 +208,7 @@ impl Bundle {
             visible,
             limits,
             trial,
+            teams,
             ..
         } = *bundle.pending.take()?;
         Some(Self {
@@ -209,8 +216,23 @@ impl Bundle {
             visible,
             limits,
             trial,
+            teams,
             ..bundle
         })
+    }
+
+    /// Returns the people and the guest that the project file links to a channel's principal. Returns `None` for any other
+    /// principal, and if a release before 0.4.0 has applied the file.
+    pub fn linked_to(&self, channel: &str) -> Option<impl Iterator<Item = &str>> {
+        let linked = self.project.as_ref()?.get("linked")?.get(channel)?;
+        Some(linked.as_array()?.iter().filter_map(Value::as_str))
+    }
+
+    /// Returns the members of a team who may vote. A pending edit can remove members, but not add any.
+    pub fn voting_members(&self, team: &str) -> Option<BTreeSet<Eligible>> {
+        let members = self.teams.get(team)?;
+        let edited = self.pending.as_ref().and_then(|it| it.teams.get(team));
+        Some(members & edited.unwrap_or(members))
     }
 
     /// See [`PendingEdit::source`].

@@ -272,6 +272,7 @@ events! {
     ExecutionHeld(executor::ExecutionHeld) = "execution.held", Execution, [Executor];
     StepProposed(executor::StepProposed) = "execution.step.proposed", Execution, [Executor];
     StepBlocked(executor::StepBlocked) = "execution.step.blocked", Execution, [Executor];
+    ApproversChanged(executor::ApproversChanged) = "execution.approvers.changed", Execution, [Executor];
     VoteLapsed(executor::VoteLapsed) = "execution.vote.lapsed", Execution, [Executor];
     ConnectionRequested(executor::ConnectionRequested) = "execution.connection.requested", Execution, [Executor];
     StepQueued(executor::StepQueued) = "execution.step.queued", Execution, [Executor];
@@ -320,6 +321,7 @@ impl Event {
             Self::StepProposed(event) => Some(event.catalogue),
             Self::StepJudged(event) => Some(event.catalogue),
             Self::StepBlocked(event) => Some(event.catalogue),
+            Self::ApproversChanged(event) => Some(event.catalogue),
             Self::VoteLapsed(event) => Some(event.catalogue),
             Self::StepQueued(event) => Some(event.catalogue),
             Self::ConnectionRequested(event) => Some(event.catalogue),

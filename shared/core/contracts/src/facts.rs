@@ -16,7 +16,7 @@ use serde_json::Value;
 pub use self::{
     actor::{Actor, ActorType},
     amount::Amount,
-    approval::{ApprovalRule, Deputy, DeputyPeriod, Eligible},
+    approval::{ApprovalRule, ApproverList, Deputy, DeputyPeriod, Eligible, TEAM_PREFIX},
     cause::{CauseCode, VerdictCause},
 };
 use crate::{

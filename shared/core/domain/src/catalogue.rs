@@ -308,6 +308,7 @@ impl Catalogue {
             | Event::ExecutionHeld(_)
             | Event::StepProposed(_)
             | Event::StepBlocked(_)
+            | Event::ApproversChanged(_)
             | Event::VoteLapsed(_)
             | Event::StepQueued(_)
             | Event::ConnectionRequested(_)

@@ -23,6 +23,9 @@ pub const EVENTS_LOST: &str = "EVENTS_LOST";
 /// The incident code for the success of an attempt that an operator had resolved as not done.
 pub const OUTCOME_CONTRADICTED: &str = "OUTCOME_CONTRADICTED";
 
+/// The incident code for waiting calls that too few people can approve.
+pub const NO_APPROVER: &str = "NO_APPROVER";
+
 /// The incidents about one aggregate, keyed by the version of the event that raised each.
 #[derive(Debug, Clone, PartialEq, Default)]
 pub struct Incidents {
@@ -121,6 +124,10 @@ pub fn advice(code: &str) -> &'static str {
             "The broker lost power, or started from an older copy of its disk. Check the target systems for calls \
              that ran in this period, because they can run again. Repeat any lost votes and changes to settings, \
              and resolve the incident."
+        }
+        NO_APPROVER => {
+            "Calls are waiting, and too few people can approve them. Add a member to their team, or cancel the \
+             calls, which `approvals --all` marks. Then resolve the incident."
         }
         "LOG_FORKED" => {
             "Two events occupy the same position in the log. Check whether a broker was restored from an \

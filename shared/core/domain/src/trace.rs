@@ -221,6 +221,7 @@ const fn unmasked_fields(event: EventName) -> &'static [&'static str] {
         EventName::PrincipalAdded => &["principalId", "type", "source", "permissions"],
         EventName::PrincipalChanged => &["principalId", "permissions"],
         EventName::PrincipalTokensChanged | EventName::PrincipalRevoked => &["principalId"],
+        EventName::ApproversChanged => &["runId", "blockId", "added", "removed", "catalogue"],
         EventName::VoteLapsed => &[
             "runId",
             "blockId",
@@ -419,6 +420,7 @@ pub fn actor(event: &Event) -> Option<&Actor> {
         | Event::StepProposed(_)
         | Event::StepBlocked(_)
         | Event::StepCompared(_)
+        | Event::ApproversChanged(_)
         | Event::VoteLapsed(_)
         | Event::StepQueued(_)
         | Event::ConnectionRequested(_)
@@ -454,6 +456,7 @@ pub fn step_of(event: &Event) -> Option<&StepId> {
         Event::StepJudged(event) => Some(&event.step_id),
         Event::StepProposed(event) => Some(&event.step_id),
         Event::StepBlocked(event) => Some(&event.step_id),
+        Event::ApproversChanged(event) => Some(&event.step_id),
         Event::VoteLapsed(event) => Some(&event.step_id),
         Event::StepQueued(event) => Some(&event.step_id),
         Event::ConnectionRequested(event) => Some(&event.step_id),

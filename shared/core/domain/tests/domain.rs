@@ -59,6 +59,7 @@ mod domain {
     mod takeover;
     mod task_calls;
     mod task_values;
+    mod teams;
     mod threads;
     mod tools;
     mod tracing;

@@ -9,12 +9,13 @@ use compiler::binding::{self, Binding, BindingForms, ReferenceTarget};
 use contracts::{
     batch::{ItemRef, item_inputs},
     event::Event,
-    events::intake::ScheduleCreated,
+    events::{executor::StepFailed, intake::ScheduleCreated},
     ids::{ActionName, Pin, StepId, WorkspaceId},
     manifest::{ActionDefinition, Playbook},
     operations::call::PROPOSAL_FIELD,
     plan::PlanStep,
     record::RecordedEvent,
+    step_error::StepError,
     task::DeclaredStep,
 };
 use domain::catalogue::Catalogue;
@@ -22,8 +23,20 @@ use serde_json::{Map, Value};
 
 use crate::{
     Secrets,
-    schema::{has_marks, marked_fields},
+    schema::{Field, has_marks, marked_fields},
 };
+
+/// The errors whose message is the control plane's own.
+const OWN_ERRORS: [StepError; 8] = [
+    StepError::Timeout,
+    StepError::CallLost,
+    StepError::Abandoned,
+    StepError::CalledOff,
+    StepError::Restored,
+    StepError::FactsChanged,
+    StepError::NoWorker,
+    StepError::ConnectionExpired,
+];
 
 /// The secrets of one execution, schedule or task.
 #[derive(Clone, Default)]
@@ -33,7 +46,11 @@ pub struct SecretCollector {
     steps: BTreeMap<StepId, (Pin, ActionName)>,
     /// Pointers to the parts of outputs that are labeled `secret`, or that later steps use as secrets.
     outputs: BTreeSet<(StepId, String)>,
+    /// Pointers to the parts of personal results that later steps use as inputs.
+    personal_outputs: BTreeSet<(StepId, String)>,
     version: u64,
+    /// Whether the secrets are for another execution, whose results are not personal just because these are.
+    is_borrowed: bool,
 }
 
 impl fmt::Debug for SecretCollector {
@@ -86,6 +103,7 @@ impl SecretCollector {
     pub fn adding_to(secrets: Secrets) -> Self {
         Self {
             secrets,
+            is_borrowed: true,
             ..Self::default()
         }
     }
@@ -163,7 +181,49 @@ impl SecretCollector {
             Event::StepResolved(it) => self.add_output(&it.step_id, it.output.as_ref(), skills),
             _ => {}
         }
+        if !self.is_borrowed {
+            self.add_personal(&recorded.event, skills);
+        }
         self.size() > before
+    }
+
+    #[expect(
+        clippy::wildcard_enum_match_arm,
+        reason = "other events only repeat what a tool has reported"
+    )]
+    fn add_personal(&mut self, event: &Event, skills: Skills<'_>) {
+        let is_personal = |step: &PlanStep| {
+            let skill = skills.catalogue.skill(skills.workspace, &step.uses);
+            skill.is_some_and(|it| it.metadata.personal_accounts)
+        };
+        let secrets = &mut self.secrets;
+        match event {
+            Event::PlanCompiled(it) if it.plan.steps.iter().any(is_personal) => {
+                secrets.mask_personal_results();
+                let inputs = it.plan.steps.iter().map(|it| &it.with);
+                self.personal_outputs
+                    .extend(inputs.flat_map(referenced_outputs));
+            }
+            Event::StepCompleted(it) => {
+                for part in parts_of(&self.personal_outputs, &it.step_id, &it.output) {
+                    secrets.add_personal(part);
+                }
+                for deviation in &it.deviations {
+                    secrets.add_personal_message(&deviation.message);
+                }
+            }
+            Event::StepFailed(it) if is_from_tool(it) => {
+                secrets.add_personal_message(it.error_message.as_deref().unwrap_or_default());
+            }
+            Event::StepReported(it) => {
+                secrets.add_personal_message(it.error.as_deref().unwrap_or_default());
+            }
+            Event::QuestionAsked(it) => {
+                let message = it.request.get("message").and_then(Value::as_str);
+                secrets.add_personal_message(message.unwrap_or_default());
+            }
+            _ => {}
+        }
     }
 
     pub fn add_schedule(
@@ -261,15 +321,7 @@ impl SecretCollector {
                 .insert(step.id.clone(), (step.uses.clone(), step.action.clone()));
             for (name, value) in marked_fields(&action.input, &step.with) {
                 self.secrets.add((name, value));
-                let bindings: Vec<_> = binding::find(value)
-                    .into_iter()
-                    .flat_map(|it| it.binding)
-                    .collect();
-                for reference in bindings.iter().flat_map(Binding::references) {
-                    if let ReferenceTarget::Output { step, pointer, .. } = &reference.target {
-                        self.outputs.insert((step.clone(), pointer.clone()));
-                    }
-                }
+                self.outputs.extend(referenced_outputs(value));
             }
         }
     }
@@ -289,14 +341,8 @@ impl SecretCollector {
         for action in self.actions(step, skills) {
             self.secrets.add_marked(&action.output, output);
         }
-        for (_, pointer) in self
-            .outputs
-            .iter()
-            .filter(|(source, _)| source == step || Some(source) == template_of(step).as_ref())
-        {
-            let name = pointer.rsplit('/').next().unwrap_or_default();
-            self.secrets
-                .add((name, output.pointer(pointer).unwrap_or(&Value::Null)));
+        for part in parts_of(&self.outputs, step, output) {
+            self.secrets.add(part);
         }
     }
 
@@ -310,6 +356,41 @@ impl SecretCollector {
             skills.actions(pin.key.as_str(), action.as_str())
         })
     }
+}
+
+/// Returns the step and the pointer of each output that the bindings in `inputs` read.
+fn referenced_outputs(inputs: &Value) -> Vec<(StepId, String)> {
+    let bindings: Vec<_> = binding::find(inputs)
+        .into_iter()
+        .flat_map(|it| it.binding)
+        .collect();
+    let mut outputs = Vec::new();
+    for reference in bindings.iter().flat_map(Binding::references) {
+        if let ReferenceTarget::Output { step, pointer, .. } = &reference.target {
+            outputs.push((step.clone(), pointer.clone()));
+        }
+    }
+    outputs
+}
+
+/// Returns the parts of a step's output that `pointers` select.
+fn parts_of<'a>(
+    pointers: &'a BTreeSet<(StepId, String)>,
+    step: &'a StepId,
+    output: &'a Value,
+) -> impl Iterator<Item = Field<'a>> {
+    let own = pointers
+        .iter()
+        .filter(move |(source, _)| source == step || Some(source) == template_of(step).as_ref());
+    own.map(|(_, pointer)| {
+        let name = pointer.rsplit('/').next().unwrap_or_default();
+        (name, output.pointer(pointer).unwrap_or(&Value::Null))
+    })
+}
+
+fn is_from_tool(failed: &StepFailed) -> bool {
+    let is_own = OWN_ERRORS.iter().any(|it| it.as_str() == failed.error_code);
+    !(is_own || failed.unsent || failed.unavailable.is_some())
 }
 
 /// Returns the planned step that a batch item or its compensation derives from.

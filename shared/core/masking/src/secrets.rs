@@ -33,10 +33,8 @@ const CONTENT_FIELDS: &[&str] = &[
     "latestRequest",
     "message",
     "metadata",
-    "native",
     "next",
     "note",
-    "output",
     "prefix",
     "problem",
     "reason",
@@ -51,6 +49,12 @@ const CONTENT_FIELDS: &[&str] = &[
     "words",
 ];
 
+/// The fields of events and responses that contain a tool's result.
+const RESULT_FIELDS: &[&str] = &["native", "output"];
+
+/// The field and value that every MCP result has.
+const MCP_TAG: (&str, &str) = ("type", "text");
+
 /// The approximate memory used by one pattern.
 const PATTERN_BYTES: usize = 96;
 
@@ -60,16 +64,58 @@ pub struct Secrets {
     patterns: Patterns,
     /// The field names and values of secrets that are too short to search for.
     short: BTreeSet<(String, String)>,
+    /// Present if the execution uses a personal account, whose results are then masked as a whole. It has the parts
+    /// of those results and errors that the inputs of later steps, reasons and explanations repeat.
+    personal: Option<Patterns>,
 }
 
 impl Secrets {
     /// Estimates the memory in use. It grows with every new secret.
     pub fn memory_size(&self) -> usize {
-        (self.patterns.len() + self.short.len()) * PATTERN_BYTES
+        let personal = self.personal.as_ref().map_or(0, |it| it.len() + 1);
+        (self.patterns.len() + self.short.len() + personal) * PATTERN_BYTES
     }
 
+    /// Returns whether no secret is known, apart from personal results.
     pub fn is_empty(&self) -> bool {
-        self.memory_size() == 0
+        self.patterns.len() == 0 && self.short.is_empty()
+    }
+
+    /// Returns whether the results of a personal account are masked.
+    pub const fn has_personal_results(&self) -> bool {
+        self.personal.is_some()
+    }
+
+    /// Returns the secrets to mask for the person whose account is used.
+    pub fn for_account_owner(&self) -> Cow<'_, Self> {
+        if self.personal.is_none() {
+            return Cow::Borrowed(self);
+        }
+        Cow::Owned(Self {
+            personal: None,
+            ..self.clone()
+        })
+    }
+
+    pub(crate) fn mask_personal_results(&mut self) {
+        self.personal.get_or_insert_default();
+    }
+
+    pub(crate) fn add_personal(&mut self, field: Field<'_>) {
+        for_each_scalar(field, &mut |name, text| {
+            if (name, text) != MCP_TAG {
+                self.add_personal_message(text);
+            }
+        });
+    }
+
+    /// Adds what a tool has reported, if the execution uses a personal account.
+    pub(crate) fn add_personal_message(&mut self, text: &str) {
+        if let Some(messages) = &mut self.personal
+            && text.trim().len() >= SEARCHED_BYTES_MIN
+        {
+            messages.add(text.trim());
+        }
     }
 
     /// Adds the parts of a value that its schema marks as secret.
@@ -97,8 +143,7 @@ impl Secrets {
 
     pub(crate) fn add(&mut self, field: Field<'_>) {
         for_each_scalar(field, &mut |name, text| {
-            // Every MCP result has this tag.
-            if (name, text) != ("type", "text") {
+            if (name, text) != MCP_TAG {
                 self.add_text(name, text);
             }
         });
@@ -121,6 +166,7 @@ impl Secrets {
 
     fn masked(&self, text: &str) -> Option<String> {
         let mut ranges = self.patterns.find(text);
+        ranges.extend(self.personal.iter().flat_map(|it| it.find(text)));
         ranges.extend(credentials::find(text));
         ranges.sort_by_key(|it| it.start);
         let mut masked = String::new();
@@ -140,6 +186,15 @@ impl Secrets {
     /// Masks data from a user or a tool. A masked number becomes a string.
     pub fn mask_data(&self, value: &mut Value) -> bool {
         self.mask_field("", value)
+    }
+
+    /// Like [`Self::mask_data`], for a tool's result. That of a personal account is masked as a whole.
+    pub fn mask_result(&self, value: &mut Value) -> bool {
+        if self.personal.is_none() {
+            return self.mask_data(value);
+        }
+        *value = MASK.into();
+        true
     }
 
     fn mask_field(&self, name: &str, value: &mut Value) -> bool {
@@ -189,6 +244,9 @@ impl Secrets {
     pub fn mask_fields(&self, fields: &mut Map<String, Value>) -> bool {
         let is_batch = fields.contains_key("maxItems");
         any_of_all(fields.iter_mut().map(|(name, value)| {
+            if RESULT_FIELDS.contains(&name.as_str()) {
+                return self.mask_result(value);
+            }
             let is_content = CONTENT_FIELDS.contains(&name.as_str())
                 || (name == "items" && is_batch)
                 || (name == "failure" && value.is_string());

@@ -1,10 +1,10 @@
 //! Policy annotations: everything that a policy specifies besides permit or forbid.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use cedar_policy::{Effect, Policy};
 use contracts::{
-    facts::{Deputy, Eligible},
+    facts::{ApproverList, Deputy, Eligible, TEAM_PREFIX},
     ids::PrincipalId,
     plan::RiskTier,
 };
@@ -27,9 +27,12 @@ pub struct Annotations {
     /// `@quorum("2")`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub quorum: Option<u32>,
-    /// `@approvers("grant:execution.approve, principal:alice")`.
+    /// `@approvers("team:finance, grant:execution.approve, principal:alice")`, with the members in place of each team.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub approvers: Option<BTreeSet<Eligible>>,
+    /// The same annotation as it is written.
+    #[serde(skip)]
+    pub approver_list: Option<ApproverList>,
     /// `@deputies("principal:bob from 2026-08-01T00:00:00Z until 2026-08-15T00:00:00Z")`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub deputies: Option<BTreeSet<Deputy>>,
@@ -82,7 +85,11 @@ pub enum Confirm {
 
 impl Annotations {
     /// Parses the annotations of policy `id`. `at` is the policy's location in the bundle, for error messages.
-    pub fn parse(policy: &Policy, id: &str, at: &str) -> (Self, Vec<BundleError>) {
+    pub fn parse(
+        policy: &Policy,
+        (id, at): (&str, &str),
+        teams: &BTreeMap<String, BTreeSet<Eligible>>,
+    ) -> (Self, Vec<BundleError>) {
         let mut parsed = Self::default();
         let mut errors = Vec::new();
         let mut annotations: Vec<_> = policy.annotations().collect();
@@ -126,13 +133,11 @@ impl Annotations {
                     Some(quorum) => parsed.quorum = Some(quorum),
                     None => malformed("quorum", "use a number from 1 to 20"),
                 },
-                "approvers" => match parse_list(value, parse_eligible) {
-                    Some(approvers) => parsed.approvers = Some(approvers),
-                    None => malformed(
-                        "approvers",
-                        "use a list such as `grant:execution.approve, principal:alice`",
-                    ),
-                },
+                "approvers" => {
+                    if let Err(expected) = parsed.set_approvers(value, teams) {
+                        malformed("approvers", expected);
+                    }
+                }
                 "deputies" => match parse_list(value, parse_deputy) {
                     Some(deputies) => parsed.deputies = Some(deputies),
                     None => malformed(
@@ -177,10 +182,39 @@ impl Annotations {
         (parsed, errors)
     }
 
+    /// On failure, returns what the annotation must be.
+    fn set_approvers(
+        &mut self,
+        text: &str,
+        teams: &BTreeMap<String, BTreeSet<Eligible>>,
+    ) -> Result<(), &'static str> {
+        let mut list = ApproverList::default();
+        for entry in text.split(',').map(str::trim) {
+            match entry.strip_prefix(TEAM_PREFIX) {
+                Some(team) => list.teams.insert(team.to_owned()),
+                None => list.others.insert(
+                    parse_eligible(entry)
+                        .ok_or("use a list such as `grant:execution.approve, principal:alice`")?,
+                ),
+            };
+        }
+        let approvers = list.resolve(|team| teams.get(team).cloned());
+        self.approvers = Some(approvers.ok_or("name only teams that are listed under `teams`")?);
+        self.approver_list = Some(list);
+        Ok(())
+    }
+
+    /// Returns whether `@approvers` names a team.
+    pub(crate) fn names_team(&self) -> bool {
+        self.approver_list.iter().any(|it| !it.teams.is_empty())
+    }
+
     /// Returns the errors that result from combining annotations.
     fn conflicts(&self, policy: &Policy, id: &str, at: &str) -> Vec<BundleError> {
         let mut errors = Vec::new();
+        // A member must be able to leave a team that then has too few.
         if let Some(quorum) = self.quorum
+            && !self.names_team()
             && let Some(approvers) = &self.approvers
             && !can_reach_quorum(quorum, approvers)
         {

@@ -45,6 +45,7 @@ pub fn default_rule(tier: RiskTier) -> ApprovalRule {
         plan_hash_required: tier >= RiskTier::High,
         deputies: BTreeSet::new(),
         edit_and_approve: false,
+        lists: BTreeSet::new(),
     }
 }
 
@@ -67,6 +68,7 @@ pub(crate) fn strictest<'a>(
             .chain(annotations.edit_and_approve)
             .min();
         rule.quorum = rule.quorum.max(annotations.quorum.unwrap_or(1));
+        rule.lists.extend(annotations.approver_list.clone());
         if let Some(approvers) = &annotations.approvers {
             let approvers = approvers.iter().cloned().map(Deputy::always);
             let own = approvers
@@ -89,6 +91,9 @@ pub(crate) fn strictest<'a>(
         if let Some(ms) = annotations.expires_after_ms {
             expires_after_ms = Some(expires_after_ms.map_or(ms, |previous| previous.min(ms)));
         }
+    }
+    if rule.lists.iter().all(|it| it.teams.is_empty()) {
+        rule.lists.clear();
     }
     rule.edit_and_approve = may_edit == Some(true) && tier < RiskTier::High;
     if let Some(mut voters) = voters {
@@ -147,6 +152,11 @@ pub(crate) fn during_edit(
         plan_hash_required: confirmed.plan_hash_required || edited.plan_hash_required,
         deputies: intersect_voters(&confirmed.deputies, &edited.deputies),
         edit_and_approve: confirmed.edit_and_approve && edited.edit_and_approve,
+        lists: if confirmed.lists == edited.lists {
+            edited.lists.clone()
+        } else {
+            BTreeSet::new()
+        },
     })
 }
 

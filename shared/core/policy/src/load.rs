@@ -282,7 +282,7 @@ fn parse_policies<'b>(
                     format!("{file}#{}", policy.id())
                 }
             };
-            let (annotations, faults) = Annotations::parse(policy, &id, &at);
+            let (annotations, faults) = Annotations::parse(policy, (&id, &at), &bundle.teams);
             findings.extend(faults.iter().map(|fault| fault.finding_at(&*path)));
             all.push(LocatedPolicy {
                 file,

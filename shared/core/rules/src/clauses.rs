@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use contracts::{
     currency::known_code,
-    facts::Eligible,
+    facts::{ApproverList, Eligible},
     pointer,
     rule::{Access, Condition, Decision, Rule},
     truncate,
@@ -40,7 +40,7 @@ pub struct Clause<'a> {
     pub confined: Vec<String>,
     /// The other arguments that the conditions cover, because they are targets of the same kind.
     pub covered: BTreeSet<String>,
-    pub approvers: BTreeSet<Eligible>,
+    pub approvers: ApproverList,
     /// Whether it finds its arguments in each call, and not in the schemas.
     pub is_for_later_tools: bool,
 }
@@ -306,10 +306,11 @@ impl Compiler<'_> {
         unknown.into_iter().chain(missing.map(describe)).collect()
     }
 
-    fn approvers(&mut self, index: usize, rule: &Rule) -> Result<BTreeSet<Eligible>, Problem> {
+    fn approvers(&mut self, index: usize, rule: &Rule) -> Result<ApproverList, Problem> {
         let problem = |message: String| rule_problem(index, "approvers", message);
+        let mut list = ApproverList::default();
         let Some(names) = &rule.approvers else {
-            return Ok(BTreeSet::new());
+            return Ok(list);
         };
         let mut all = BTreeSet::new();
         for name in names.iter() {
@@ -319,6 +320,7 @@ impl Compiler<'_> {
                     format!("you approve for `{name}` until you list its members under `teams`");
                 self.compiled.warnings.push(problem(message));
             }
+            self.context.people.add_to_list(&mut list, name, &eligible);
             all.extend(eligible);
         }
         let voters = self.context.people.voters(&all);
@@ -341,7 +343,7 @@ impl Compiler<'_> {
                     removed.join(" and ")
                 );
                 self.compiled.warnings.push(problem(message));
-                return Ok(all);
+                return Ok(list);
             }
             return Err(problem(match voters {
                 0 => "nobody could approve: add a member to the team".to_owned(),
@@ -350,6 +352,6 @@ impl Compiler<'_> {
                 ),
             }));
         }
-        Ok(all)
+        Ok(list)
     }
 }

@@ -125,6 +125,7 @@ impl<'a> Compiler<'a> {
     pub fn finish(self, file: &str) -> Compiled {
         let mut compiled = self.compiled;
         compiled.bundle.visible = self.inputs.0;
+        compiled.bundle.teams = self.context.people.bundle_teams();
         let text = self.policies.join("\n\n") + "\n";
         compiled.bundle.policies.insert(file.to_owned(), text);
         compiled

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use contracts::{
-    facts::{ActorType, Eligible},
+    facts::{ActorType, ApproverList, Eligible},
     ids::PrincipalId,
     operations::principal::PrincipalSummary,
     principal::{TEAM_GRANT, effective_grants},
@@ -119,6 +119,28 @@ impl Roster {
         Ok((eligible, false))
     }
 
+    /// Adds a name that [`Self::approvers`] has resolved to `eligible`. A team stays a name, so that its members can change.
+    pub(crate) fn add_to_list(
+        &self,
+        list: &mut ApproverList,
+        name: &str,
+        eligible: &BTreeSet<Eligible>,
+    ) {
+        if self.teams.contains_key(name) {
+            list.teams.insert(bundle_name(name));
+        } else {
+            list.others.extend(eligible.iter().cloned());
+        }
+    }
+
+    /// Returns the teams as a bundle lists them.
+    pub(crate) fn bundle_teams(&self) -> BTreeMap<String, BTreeSet<Eligible>> {
+        let teams = self.teams.iter();
+        teams
+            .map(|(name, members)| (bundle_name(name), eligible_of(members)))
+            .collect()
+    }
+
     fn advice(&self, section: &str, alternatives: String) -> String {
         if self.is_declared {
             format!("add it to `{section}`, or {alternatives}")
@@ -158,6 +180,11 @@ impl Roster {
             None => describe_approvers(eligible),
         }
     }
+}
+
+/// Commas separate the entries of `@approvers`.
+fn bundle_name(team: &str) -> String {
+    team.trim().replace(',', "%2C")
 }
 
 fn eligible_of(members: &[PrincipalId]) -> BTreeSet<Eligible> {

@@ -47,8 +47,8 @@ impl Compiler<'_> {
                 }
             }
             Decision::Ask => {
-                let approvers: Vec<_> = clause.approvers.iter().map(ToString::to_string).collect();
-                policy.annotations.push(("approvers", approvers.join(", ")));
+                let approvers = clause.approvers.to_string();
+                policy.annotations.push(("approvers", approvers));
                 policy
                     .annotations
                     .extend(clause.rule.quorum.map(|it| ("quorum", it.to_string())));

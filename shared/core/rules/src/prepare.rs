@@ -134,6 +134,13 @@ impl Current<'_> {
         }
         let mut generated = BTreeSet::new();
         for (at, value) in settings(&compiled.bundle) {
+            // Teams belong to the project file, but releases before 0.4.0 did not add them to the bundle.
+            if at.starts_with("/teams/") {
+                if merged.pointer(&at).is_none() {
+                    set(&mut merged, &at, Some(value));
+                }
+                continue;
+            }
             if merged.pointer(&at).is_some() {
                 return Err(general(format!(
                     "the policy already has `{at}`, which the rules need: rename it in the policy editor"

@@ -13,6 +13,7 @@ use contracts::{
     plan::{Finding, Status},
     wording::count,
 };
+use domain::execution::planning::MESSAGE_DENIED;
 
 use crate::{
     Sources, next,
@@ -124,6 +125,8 @@ fn without_plan(sources: Sources<'_>, explanations: &[Explained]) -> CallSummary
             .parse::<contracts::ids::ActionName>()
             .ok()
     });
+    let mut findings = record.findings.iter().flatten();
+    let is_denied_message = findings.any(|it| it.code == MESSAGE_DENIED);
     // The name is the requester's claim, because no plan confirms it.
     let title = match &action {
         Some(name) => vec![
@@ -133,6 +136,10 @@ fn without_plan(sources: Sources<'_>, explanations: &[Explained]) -> CallSummary
                 sources.masked(&contracts::wording::words(name.as_str()).join(" ")),
             ),
         ],
+        None if is_denied_message => {
+            let text = sources.masked(record.text.as_deref().unwrap_or_default());
+            vec![SentencePart::new(PartKind::Value, text)]
+        }
         None => vec![SentencePart::new(PartKind::Text, "Request without a plan")],
     };
     let described = outcome::cancelled(sources).unwrap_or_else(|| match &record.failure {
@@ -191,12 +198,14 @@ fn without_plan(sources: Sources<'_>, explanations: &[Explained]) -> CallSummary
     summary
 }
 
-fn describe_finding(Finding { path, message, .. }: &Finding) -> String {
-    match path.split_once("/with/") {
+fn describe_finding(finding: &Finding) -> String {
+    let message = &finding.message;
+    match finding.path.split_once("/with/") {
         Some((_, input)) => format!(
             "the input {} is invalid: {message}",
             input.replace('/', ".")
         ),
+        None if finding.code == MESSAGE_DENIED => format!("it was not accepted: {message}"),
         None => format!("the request is invalid: {message}"),
     }
 }

@@ -136,6 +136,7 @@ pub const fn triggering_events(service: Service) -> &'static [(Purpose, &'static
                     EventName::StepCorrected,
                     EventName::StepResolved,
                     EventName::HoldLifted,
+                    EventName::PolicyActivated,
                     EventName::PrincipalChanged,
                     EventName::PrincipalRevoked,
                     EventName::ConnectionChanged,

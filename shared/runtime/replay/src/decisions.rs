@@ -51,6 +51,7 @@ pub fn derive(
         | Event::ExecutionHeld(_)
         | Event::StepProposed(_)
         | Event::StepBlocked(_)
+        | Event::ApproversChanged(_)
         | Event::VoteLapsed(_)
         | Event::StepQueued(_)
         | Event::ConnectionRequested(_)

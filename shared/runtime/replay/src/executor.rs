@@ -59,6 +59,7 @@ fn recorded_catalogue(event: &Event) -> Option<u64> {
         Event::ExecutionHeld(event) => Some(event.catalogue),
         Event::StepProposed(event) => Some(event.catalogue),
         Event::StepBlocked(event) => Some(event.catalogue),
+        Event::ApproversChanged(event) => Some(event.catalogue),
         Event::VoteLapsed(event) => Some(event.catalogue),
         Event::StepQueued(event) => Some(event.catalogue),
         Event::ConnectionRequested(event) => Some(event.catalogue),

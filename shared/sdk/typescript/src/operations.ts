@@ -3273,6 +3273,7 @@ export interface PendingEdit {
   policies?: Record<string, string>;
   /** The digest of the project file that contains the edit. */
   source?: string;
+  teams?: Record<string, Eligible[]>;
   trial?: string[];
   visible?: Record<string, VisibleInput>;
 }
@@ -3380,6 +3381,8 @@ export interface Bundle {
   slackMaxRisk?: SlackMaxRisk;
   /** Settings for the tasks that policies read as `context.task`. */
   tasks?: TaskSettings;
+  /** The members of each team that `@approvers` can name as `team:<name>`. A waiting step follows their changes. */
+  teams?: Record<string, Eligible[]>;
   /** Named numeric thresholds that policies can compare values against. */
   thresholds?: Record<string, number>;
   /** The time zone for `context.time` and budgets, such as `Europe/Berlin`. Defaults to UTC. */
@@ -3493,15 +3496,27 @@ export interface Deputy {
   who: Eligible;
 }
 
+/** The approvers that one policy lists. */
+export interface ApproverList {
+  others?: Eligible[];
+  /** Names from the bundle's `teams`. */
+  teams?: string[];
+}
+
 /** The approvals that a blocked step needs before it can run. */
 export interface ApprovalRule {
   /** Additional approvers, each eligible for a limited period. */
   deputies?: Deputy[];
   /** Whether an approver may approve their own correction of the step. It never applies to high-risk steps. */
   editAndApprove?: boolean;
-  /** The eligible approvers. A voter must match at least one entry. Never empty. */
+  /** The eligible approvers. A voter must match at least one entry. Empty only if its teams have lost all members. */
   eligible: Eligible[];
   expiresAfterMs: number;
+  /**
+   * The approvers as each deciding policy lists them, if any of them names a team. `eligible` has those who are on
+   * every list, and follows the teams while the step waits.
+   */
+  lists?: ApproverList[];
   /** Whether a vote must include the plan's hash. */
   planHashRequired: boolean;
   /** The number of distinct approvers required, at least 1. The requester never counts as one. */
@@ -3844,8 +3859,8 @@ export interface PolicySimulateOutput {
 }
 
 export type Role =
-  "viewer" | "dashboard" | "submitter" | "agent" | "agent-host" | "planner" | "worker" | "approver" | "operator" |
-  "auditor" | "admin" | "user-admin" | "workspace-admin";
+  "viewer" | "dashboard" | "submitter" | "agent" | "agent-host" | "planner" | "worker" | "approver" | "team-approver"
+  | "operator" | "auditor" | "admin" | "user-admin" | "workspace-admin";
 
 /**
  * `controlPlane.principal.add`: Adds a principal and issues its first token. A reused ID inherits nothing from the

@@ -145,6 +145,25 @@ const parts = {
     assert.match((await first.call('notes__debug')).text, /REDACTED/);
   },
 
+  async 'an administrator reads the result of a personal account only on a recorded request'() {
+    const { id } = await first.call('notes__list');
+    const hasResult = async (...words) => /\bone\\*"/.test(await run('--as', 'admin', ...words));
+    const input = { executionId: id, includePayloads: true };
+    for (const operation of ['execution.get', 'trace.get']) {
+      assert(!(await hasResult('ask', operation, JSON.stringify(input))), operation);
+      assert(await hasResult('ask', operation, JSON.stringify({ ...input, revealSecrets: true })), operation);
+    }
+    for (const words of [
+      ['execution', 'get', id, '--payloads'],
+      ['events', 'show', '--execution', id, '--payloads'],
+    ]) {
+      assert(!(await hasResult(...words)), words[0]);
+      assert(await hasResult(...words, '--reveal'), words[0]);
+    }
+    assert(!(await hasResult('log', id)));
+    assert.match(await run('--as', 'admin', 'access-log', '--kind', 'secret_revealed', '--json'), RegExp(id));
+  },
+
   async 'an expired grant makes the call wait for a new connection'() {
     for (const kind of ['access_token', 'refresh_token']) await hosted.expire(kind, 'first-notes');
     const call = await first.call('notes__list', {}, 'connectUrl');

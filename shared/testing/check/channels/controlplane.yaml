@@ -70,7 +70,7 @@ channels:
     token: ${file:token}
     verifyToken: ${file:token}
     apiUrl: STAND_IN
-    users: { "+15555550100": requester }
+    users: { "+15555550100": requester, US.1349120865: requester }
     commands: *commands
   twilio:
     kind: twilio

@@ -19,6 +19,7 @@ WEBHOOK_SECRET = "whsec_" + base64.b64encode(bytes(range(32))).decode()
 TOKEN = "token-for-replies"
 TWILIO_URL = "https://plane.example/channels/twilio"
 PHONE = "+15555550100"
+USER_ID = "US.1349120865"
 
 numbers = itertools.count(100)
 
@@ -118,3 +119,21 @@ def webhook(kind: str, age_s: int = 0, **data: Any) -> Delivery:
     signature = Webhook(WEBHOOK_SECRET).sign(name, at, body)
     headers = {"webhook-id": name, "webhook-timestamp": str(int(at.timestamp())), "webhook-signature": signature}
     return Delivery("billing", body, headers, name)
+
+
+def stripe(kind: str, **data: Any) -> Delivery:
+    from stripe import WebhookSignature
+
+    body = json.dumps({"id": f"evt_{next(numbers)}", "type": kind, "data": data})
+    at = int(time.time())
+    signature = hmac.new(WEBHOOK_SECRET.encode(), f"{at}.{body}".encode(), hashlib.sha256).hexdigest()
+    header = f"t={at},v1={signature},v0=00"
+    # The SDK only verifies signatures.
+    WebhookSignature.verify_header(body, header, WEBHOOK_SECRET)
+    return Delivery("billing", body, {"Stripe-Signature": header})
+
+
+def shopify(kind: str, **data: Any) -> Delivery:
+    body = json.dumps({"id": next(numbers), "data": data})
+    signature = base64.b64encode(hmac.digest(WEBHOOK_SECRET.encode(), body.encode(), "sha256")).decode()
+    return Delivery("billing", body, {"X-Shopify-Hmac-Sha256": signature, "X-Shopify-Topic": kind})

@@ -28,6 +28,7 @@ class StandIn:
         self.posts: list[tuple[str, Json]] = []
         self.refunds: list[Json] = []
         self.bookings: set[str] = set()
+        self.missing = {"missing"}
         # The next post or refund that contains one of these texts gets the status that its function returns.
         self.traps: dict[str, Callable[[], int]] = {}
         self.sockets: queue.Queue[Any] = queue.Queue()
@@ -92,12 +93,14 @@ class StandIn:
         if path.startswith("/shop/bookings/"):
             # The second call releases a booking.
             self.bookings ^= {path.rsplit("/", 1)[1]}
-        if path.endswith("/missing"):
+        if path.rsplit("/", 1)[1] in self.missing:
             return 404, {"error": "no such record"}
         if path.startswith("/shop/"):
             return 200, {"found": path.rsplit("/", 1)[1], "note": MARKUP, "hint": PIN}
         if path == "/v1/chat/completions":
             return 200, {"choices": [{"message": {"content": json.dumps({"plan": {"steps": PLAN}})}}]}
+        if path == f"/bot{TOKEN}/getMe":
+            return 200, {"ok": True, "result": {"id": 1, "is_bot": True, "username": "shop_bot"}}
         if not is_authentic(path, headers, text):
             return 401, {"message": "wrong token"}
         if path == "/apps.connections.open":

@@ -1,6 +1,7 @@
 """The two ways to run the project: `up`, and separate services that `apply` configures from another directory."""
 
 import abc
+import itertools
 import json
 import os
 import re
@@ -22,7 +23,7 @@ import office_project
 from debian import program
 from harness import BINARIES, ROOT, Failed, expect
 from network import free_port
-from office_project import GRANTS, PEOPLE, RULES, Json
+from office_project import APPROVERS, GRANTS, PEOPLE, RULES, Json
 from tools import PARTS, WITHIN_S, Check
 
 T = TypeVar("T")
@@ -128,6 +129,8 @@ class Deployment(Check, abc.ABC):
         self.add_user("host", ["agent-host"], *options)
         for name in PEOPLE:
             self.add_user(name, ["submitter", "agent-host"], *GRANTS.get(name, []), *options)
+        for name in itertools.chain(*APPROVERS.values()):
+            self.add_user(name, ["team-approver"], *options)
 
     def context(self, person: str, **fields: Any) -> str:
         """Returns a context file with one person's token."""

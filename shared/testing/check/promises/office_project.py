@@ -10,7 +10,9 @@ from console import BANK
 
 Json = dict[str, Any]
 
-PEOPLE = {"ann": 1, "bob": 2, "gus": 3, "tom": 4, "rita": 5, "flo": 6}
+PEOPLE = {"ann": 1, "bob": 2, "gus": 3, "tom": 4, "rita": 5, "flo": 6, "pia": 7, "rex": 8}
+# The teams whose members only approve. Only the first decides anything.
+APPROVERS = {"editors": ["eve"], "lawyers": ["olga"]}
 # Like a group of an identity provider, this grant puts its holder in a team.
 GRANTS = {"tom": ["--grant=team.temps"]}
 AGENT = "assistant"
@@ -29,7 +31,8 @@ def under(folder: str) -> Json:
 RULES: list[Json] = [
     {"deny": "*", "when": under("./data/payroll")},
     {"deny": TOOLS, "user": "contractors"},
-    {"allow": TOOLS, "user": "ann", "when": under("./data/drafts")},
+    {"allow": TOOLS, "user": ["ann", "rex"], "when": under("./data/drafts")},
+    {"ask": TOOLS, "user": "pia", "approvers": ["editors"]},
     {"ask": TOOLS},
     {"ask": SENDS, "user": "bob"},
     {"allow": [*SENDS, *TAGS, "office/process", "office/use_archive"]},
@@ -83,7 +86,7 @@ def write(folder: Path, chat_url: str, rules: list[Json], tools: Json | None = N
         "tools": {"office": office, "annex": office, "cellar": cellar, "desk": {"imported": "desk.skill.json"}}
         | (tools or {}),
         "rules": rules,
-        "teams": {"contractors": ["gus", "group:temps"]},
+        "teams": {"contractors": ["gus", "group:temps"]} | APPROVERS,
         "agents": [AGENT],
         "channels": {"chat": chat},
     }

@@ -3,13 +3,23 @@
 import os
 from pathlib import Path
 
+import office_tools
 from mcp.server.mcpserver import MCPServer
+from mcp.server.mcpserver.exceptions import ToolError
 from mcp.types import ToolAnnotations
-from office_tools import save, send, tag
 
 
 def hints(*, destructive: bool = False, open_world: bool = False) -> ToolAnnotations:
     return ToolAnnotations(read_only_hint=False, destructive_hint=destructive, open_world_hint=open_world)
+
+
+def tag(paths: list[str]) -> str:
+    """Adds a tag to files."""
+    try:
+        return office_tools.tag(paths)
+    except RuntimeError as error:
+        # The SDK hides the text of any other error.
+        raise ToolError(str(error)) from error
 
 
 def process() -> str:
@@ -24,8 +34,8 @@ def use_archive(name: str) -> str:
 
 
 server = MCPServer("office")
-server.add_tool(save, annotations=hints(destructive=True))
-server.add_tool(send, annotations=hints(open_world=True))
+server.add_tool(office_tools.save, annotations=hints(destructive=True))
+server.add_tool(office_tools.send, annotations=hints(open_world=True))
 server.add_tool(tag, annotations=hints())
 server.add_tool(process, annotations=hints())
 server.add_tool(use_archive, annotations=hints())

@@ -7,7 +7,7 @@ def receive(paths: list[str]) -> str:
     for path in paths:
         root, _, rest = path.partition("/data/")
         if rest.startswith("broken/"):
-            raise RuntimeError("no such table")
+            raise RuntimeError(f"no such table in {path}")
         if rest.startswith("flaky/") and not Path(path).exists():
             Path(path).touch()
             raise RuntimeError("the mail server is restarting")
@@ -18,7 +18,7 @@ def receive(paths: list[str]) -> str:
         if rest.startswith("pipes/"):
             # This blocks until the pipe's writer closes it.
             Path(path).read_text()
-    return "done"
+    return f"saved {paths[0]}" if "/data/private/" in paths[0] else "done"
 
 
 def save(paths: list[str]) -> str:

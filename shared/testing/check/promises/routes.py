@@ -55,6 +55,9 @@ class Route(abc.ABC):
         self.site = site
         # What the caller has received for each request, by its number.
         self.received: dict[int, str] = {}
+        # The token that each person last obtained for this route, and the people who reuse theirs.
+        self.tokens: dict[str, str] = {}
+        self.reusing: set[str] = set()
 
     @abc.abstractmethod
     def send(self, request: Request) -> str | None:
@@ -108,7 +111,9 @@ class McpWithToken(Mcp):
         from mcp import Client
         from mcp.client.streamable_http import streamable_http_client
 
-        headers = {"Authorization": f"Bearer {self.token(person)}"}
+        if person not in self.reusing:
+            self.tokens[person] = self.token(person)
+        headers = {"Authorization": f"Bearer {self.tokens[person]}"}
         limits = httpx2.Limits(max_connections=None)
         async with (
             httpx2.AsyncClient(headers=headers, timeout=WITHIN_S, limits=limits) as http,
@@ -200,7 +205,7 @@ class NatsEvent(Route):
 
         user = f"{WORKSPACE}.{person}"
         password = (self.site.passwords / f"{user}.password").read_text().strip()
-        broker = await nats.connect(self.site.nats_url, user=user, password=password)
+        broker = await nats.connect(self.site.nats_url, user=user, password=password, max_reconnect_attempts=1)
         yield broker
         await broker.close()
 

@@ -15,8 +15,8 @@ def same_verdict(table: Table) -> None:
         Case("ann", "data/drafts/../PayRoll", "blocked", [("rule_denies", 1)]),
         Case("gus", "data/drafts", "blocked", [("rule_denies", 2)]),
         Case("tom", "data/drafts", "blocked", [("rule_denies", 2)]),
-        Case("ann", "data/reports", "assist", [("rule_asks", 4), ("argument_mismatch", 3)]),
-        Case("bob", "data/drafts", "assist", [("rule_asks", 4), ("other_caller", 3)]),
+        Case("ann", "data/reports", "assist", [("rule_asks", 5), ("argument_mismatch", 3)]),
+        Case("bob", "data/drafts", "assist", [("rule_asks", 5), ("other_caller", 3)]),
     )
     for call in calls:
         first = next(it for it in calls if it.case is call.case)
@@ -31,7 +31,7 @@ def stricter_at_once(table: Table) -> None:
         server="outlet",
     )
 
-    waiting = table.check(Case("ann", "data/frozen", "assist", [("rule_asks", 4), ("argument_mismatch", 3)]))
+    waiting = table.check(Case("ann", "data/frozen", "assist", [("rule_asks", 5), ("argument_mismatch", 3)]))
     rules = [{"deny": TOOLS, "when": under("./data/frozen")}, *RULES]
     is_applied = table.site.edit(rules)
     for call in waiting:

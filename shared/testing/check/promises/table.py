@@ -90,11 +90,11 @@ class Table:
         if self.routes[call.route].runs_tool:
             self.routes[call.route].send(call.request)
 
-    def vote(self, call: Call, operation: str = "execution.approve", **fields: str) -> None:
+    def vote(self, call: Call, operation: str = "execution.approve", by: str = "approver", **fields: str) -> None:
         approval = call.step.get("approval", {})
         vote = {name: approval.get(name) for name in ("blockId", "planHash", "inputsDigest")}
         vote |= {"executionId": call.execution, "stepId": call.step.get("id")}
-        self.site.api(operation, vote | fields, "approver")
+        self.site.api(operation, vote | fields, by)
 
     def compare(self, call: Call, what: str, actual: object, expected: object) -> None:
         if actual != expected:

@@ -231,6 +231,7 @@ fn describe_payload(event: &Event) -> String {
         Event::PrincipalChanged(e) => format!("the permissions of {} change", e.principal_id),
         Event::PrincipalTokensChanged(e) => format!("the tokens of {} change", e.principal_id),
         Event::PrincipalRevoked(e) => format!("{} is revoked", e.principal_id),
+        Event::ApproversChanged(e) => format!("the approvers of `{}` change", e.step_id),
         Event::VoteLapsed(e) => format!("the vote of {} on `{}` lapses", e.voter, e.step_id),
         Event::BatchStarted(e) => format!("batch `{}` starts with {} items", e.step_id, e.items),
         Event::BatchFinished(e) => format!(

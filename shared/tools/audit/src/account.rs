@@ -208,6 +208,22 @@ struct ReportBuilder<'a> {
 }
 
 impl AuditReport {
+    /// Masks the inputs and outputs before they are truncated for display. Returns whether any contained a secret.
+    pub fn mask_values(&mut self, secrets: &masking::Secrets) -> bool {
+        let mut is_masked = false;
+        for step in &mut self.steps {
+            is_masked |= step.inputs.as_mut().is_some_and(|it| secrets.mask_data(it));
+            is_masked |= step
+                .output
+                .as_mut()
+                .is_some_and(|it| secrets.mask_result(it));
+        }
+        for inputs in self.votes.iter_mut().filter_map(|it| it.inputs.as_mut()) {
+            is_masked |= secrets.mask_data(inputs);
+        }
+        is_masked
+    }
+
     /// Builds the report from all events of the execution, in log order.
     pub fn build(activations: Activations, execution: &[RecordedEvent]) -> Self {
         let mut builder = ReportBuilder {

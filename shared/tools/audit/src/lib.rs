@@ -6,6 +6,7 @@
 //! * [`checkpoint`]: verifies checkpoint signatures
 //! * [`verification`]: runs a replay and reports its progress
 //! * [`account`]: the audit report of one execution
+//! * [`secrets`]: what output for people masks
 //! * [`report`]: reports for a period
 //! * [`forward`], [`event_json`]: events as JSON Lines, for a SIEM
 
@@ -17,4 +18,5 @@ pub mod forward;
 pub mod recording;
 pub mod remote;
 pub mod report;
+pub mod secrets;
 pub mod verification;

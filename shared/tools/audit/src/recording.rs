@@ -15,7 +15,7 @@ use replay::export::{
     file::{ExportReader, FileError, Message},
 };
 
-use crate::{account::Activations, evidence, remote::ApiLog};
+use crate::{account::Activations, evidence, remote::ApiLog, secrets::LogSecrets};
 
 /// A source that is read one message at a time.
 pub enum Recording {
@@ -38,6 +38,7 @@ pub struct Execution {
     /// The policy activations in the file. An export starts with the catalog, so they precede the execution's
     /// events.
     pub activations: Activations,
+    pub secrets: LogSecrets,
     /// The position of the last event.
     pub last: Option<Position>,
 }
@@ -81,6 +82,7 @@ impl Recording {
     ) -> Result<Execution, Failure> {
         let mut found: Option<(AggregateId, Execution)> = None;
         let mut activations = Activations::default();
+        let mut secrets = LogSecrets::default();
         let id = execution.to_string();
         let is_named = |subject: &str| {
             let mut tokens = subject.split('.').skip(2);
@@ -88,6 +90,12 @@ impl Recording {
             kind == Some(AggregateKind::Execution.as_str()) && tokens.nth(1) == Some(id.as_str())
         };
         while let Some(Message { entry, is_modified }) = self.next().await? {
+            if let Ok(recorded) = &entry.recorded
+                && (is_named(&entry.raw.subject)
+                    || recorded.event.name().aggregate().in_catalogue())
+            {
+                secrets.apply(recorded);
+            }
             if !is_named(&entry.raw.subject) {
                 if let Ok(recorded) = &entry.recorded {
                     activations.apply(entry.position.sequence, recorded);
@@ -139,6 +147,7 @@ impl Recording {
         };
         Ok(Execution {
             activations,
+            secrets,
             ..history
         })
     }

@@ -334,7 +334,7 @@ impl<H: Host> Applier<'_, H> {
                 unreachable!("only an active person has roles")
             };
             let current = roles_of(person);
-            let kept = &current & wanted;
+            let kept = Role::common(&current, wanted);
             let (before, after) = match direction {
                 Direction::Withdraw => (&current, &kept),
                 Direction::Add => (&kept, wanted),

@@ -14,6 +14,7 @@ use client::{
 };
 use contracts::{
     bundle::{Bundle, HookSettings, SlackMaxRisk, Trust},
+    facts::Eligible,
     limit::{InputType, Limit},
     task::TaskSettings,
     visible::VisibleInput,
@@ -124,6 +125,7 @@ fn write_to(directory: &Path, bundle: &Bundle) -> std::io::Result<()> {
         time_zone,
         slack_max_risk,
         trial,
+        teams,
         hook,
         project,
         console,
@@ -143,6 +145,7 @@ fn write_to(directory: &Path, bundle: &Bundle) -> std::io::Result<()> {
         time_zone: time_zone.as_deref(),
         slack_max_risk: *slack_max_risk,
         trial,
+        teams,
         hook: hook.as_ref(),
         project: project.as_ref(),
         console: console.as_ref(),
@@ -179,6 +182,8 @@ struct Settings<'a> {
     slack_max_risk: Option<SlackMaxRisk>,
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     trial: &'a BTreeSet<String>,
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    teams: &'a BTreeMap<String, BTreeSet<Eligible>>,
     #[serde(skip_serializing_if = "Option::is_none")]
     hook: Option<&'a HookSettings>,
     #[serde(skip_serializing_if = "Option::is_none")]

@@ -2,7 +2,10 @@
 
 pub(crate) mod commands;
 
-use std::{collections::BTreeMap, path::Path};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    path::Path,
+};
 
 use channels::{
     reply,
@@ -50,6 +53,15 @@ pub fn resolve(channels: &Channels, root: &Path) -> Result<Channels, Problem> {
 pub fn with_approvals(channels: &Channels) -> impl Iterator<Item = (DestinationName, &Settings)> {
     let wanted = channels.iter().filter(|it| it.1.approvals.is_some());
     wanted.filter_map(|(name, it)| Some((settings::principal(name).as_str().parse().ok()?, it)))
+}
+
+/// Returns the people and the guest of each channel, by the channel's principal.
+pub(crate) fn linked(channels: &Channels) -> BTreeMap<PrincipalId, BTreeSet<PrincipalId>> {
+    let linked = channels.iter().map(|(name, it)| {
+        let people = it.users.values().chain(&it.guest).cloned();
+        (settings::principal(name), people.collect())
+    });
+    linked.collect()
 }
 
 /// Adds the tool for replies, and the notifications for `approvals`.

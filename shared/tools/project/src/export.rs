@@ -309,7 +309,7 @@ impl Export {
             } {
                 _ if self.file.agents.contains(id)
                     || id.as_str() == crate::SCHEDULER
-                    || (is_member && roles == [Role::Approver].into()) => {}
+                    || (is_member && roles == [Role::TeamApprover].into()) => {}
                 Some(ActorType::Agent) if roles == [Role::Agent].into() => {
                     self.file.agents.push(id.clone());
                 }

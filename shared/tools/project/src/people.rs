@@ -217,7 +217,7 @@ impl People {
         let own = own_roles(person, current.earlier);
         let held = effective_grants(ActorType::User, &own, &person.grants);
         let lacks = |role: &Role| {
-            let purpose = if *role == Role::Approver {
+            let purpose = if role.can_vote() {
                 Grant::ExecutionApprove
             } else {
                 Grant::IntentSubmit

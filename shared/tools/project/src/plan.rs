@@ -375,6 +375,7 @@ fn record(project: &Project, tools: &BTreeMap<SkillKey, Skills>, people: &People
         tools: tools.collect(),
         principals: people.managed.keys().cloned().collect(),
         added_roles: people.added_roles.clone(),
+        linked: crate::channels::linked(&project.file.channels),
         file: Some(project.file_name()).filter(|it| it != crate::FILE_NAME),
         ..declared_record(&project.file)
     }

@@ -29,6 +29,9 @@ pub struct Record {
     pub schedules: BTreeMap<ScheduleId, Digest>,
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub channels: BTreeMap<ChannelName, Digest>,
+    /// Whom each channel's principal may act for. Intake reads it with [`Bundle::linked_to`].
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub linked: BTreeMap<PrincipalId, BTreeSet<PrincipalId>>,
     /// The JSON pointers to the parts of the bundle that come from rules, budgets and trial mode.
     pub generated: BTreeSet<String>,
     /// The JSON pointers to the parts that come from the Cedar directory.

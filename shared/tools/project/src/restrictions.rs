@@ -203,7 +203,7 @@ pub fn demotions<'a>(
         .chain(&people.changed_roles);
     let staying = staying.filter_map(|(id, wanted)| {
         let user = workspace.active(id.as_str())?;
-        Some((user, &roles_of(user) & wanted))
+        Some((user, Role::common(&roles_of(user), wanted)))
     });
     let is_demoted = |(user, kept): &(&PrincipalSummary, BTreeSet<Role>)| {
         // A channel must still be able to report what happens to its requests.
@@ -344,6 +344,7 @@ fn without_conflicts(edited: Bundle, active: &Bundle) -> PendingEdit {
     let mut pending = PendingEdit {
         policies: edited.policies,
         trial: edited.trial,
+        teams: edited.teams,
         ..PendingEdit::default()
     };
     let mut rename = |name: String, conflicts: bool| {

@@ -110,6 +110,8 @@ impl Authorizer {
             // Otherwise, OpenID Connect requires the issuer to ignore that scope.
             parameters.insert("prompt".to_owned(), "consent".to_owned());
         }
+        let offline = provider.offline_parameters().iter();
+        parameters.extend(offline.map(|(name, value)| ((*name).to_owned(), (*value).to_owned())));
         parameters.extend(self.settings.parameters.clone());
         let (challenge, verifier) = PkceCodeChallenge::new_random_sha256();
         let mut request = oauth

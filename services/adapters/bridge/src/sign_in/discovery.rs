@@ -27,6 +27,21 @@ const CLIENT_NAME: &str = "Control plane";
 
 pub const OFFLINE_ACCESS: &str = "offline_access";
 
+type Parameters = &'static [(&'static str, &'static str)];
+
+/// Google issues a refresh token only at the first consent, unless it is asked to prompt again.
+const GOOGLE: Parameters = &[("access_type", "offline"), ("prompt", "consent")];
+
+/// The issuers that need their own parameters for a refresh token, by the start of their sign-in page or of a scope.
+const OFFLINE_PARAMETERS: [(&str, Parameters); 3] = [
+    ("https://accounts.google.com/", GOOGLE),
+    ("https://www.googleapis.com/auth/", GOOGLE),
+    (
+        "https://www.dropbox.com/",
+        &[("token_access_type", "offline")],
+    ),
+];
+
 /// An authorization server, and what to request from it.
 pub struct Provider {
     pub metadata: AuthorizationMetadata,
@@ -48,6 +63,19 @@ impl Provider {
             .additional_fields
             .get(name)
             .unwrap_or(&Value::Null)
+    }
+
+    /// Returns what this issuer requires instead of the scope [`OFFLINE_ACCESS`].
+    pub fn offline_parameters(&self) -> Parameters {
+        let page = &self.metadata.authorization_endpoint;
+        let is_used = |start: &str| {
+            self.scopes
+                .iter()
+                .chain([page])
+                .any(|it| it.starts_with(start))
+        };
+        let found = OFFLINE_PARAMETERS.iter().find(|it| is_used(it.0));
+        found.map_or(&[], |it| it.1)
     }
 
     /// Identifies the registrations that can be used with this provider.

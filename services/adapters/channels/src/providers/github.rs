@@ -23,6 +23,7 @@ pub static PROVIDER: Provider = Provider {
     receive,
     api_url: "https://api.github.com",
     post,
+    private_address: |_, _| None,
     requested_delay,
 };
 

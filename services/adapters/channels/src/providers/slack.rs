@@ -24,6 +24,7 @@ pub static PROVIDER: Provider = Provider {
     receive,
     api_url: "https://slack.com/api",
     post,
+    private_address,
     requested_delay: |_, _| None,
 };
 
@@ -120,6 +121,13 @@ fn read_command(payload: &Value) -> Option<Message> {
     })
 }
 
+/// The ID of a direct conversation starts with `D`, and a member ID addresses one.
+#[expect(clippy::unnecessary_wraps, reason = "it is a field of `Provider`")]
+fn private_address<'a>(thread: &'a str, sender: &'a str) -> Option<&'a str> {
+    let is_direct = thread.starts_with('D');
+    Some(if is_direct { thread } else { sender })
+}
+
 /// Of a link, only the label counts, because the sender may not have seen its target.
 fn own_words(markup: &str) -> String {
     without_quotations(&plain_text(markup, |_, label| label.to_owned()))
@@ -161,10 +169,16 @@ fn post(post: &Post<'_>) -> RequestBuilder {
         .replace('<', "&lt;")
         .replace('>', "&gt;");
     let text = shortened(&escaped, TEXT_MAX);
+    let mut blocks = vec![
+        json!({ "type": "section", "text": { "type": "plain_text", "text": text, "emoji": false } }),
+    ];
+    blocks.extend(post.reply.link.iter().map(
+        |link| json!({ "type": "section", "text": { "type": "mrkdwn", "text": format!("<{link}>") } }),
+    ));
     let mut body = json!({
         "channel": parts.next(),
-        "text": text,
-        "blocks": [{ "type": "section", "text": { "type": "plain_text", "text": text, "emoji": false } }],
+        "text": post.reply.with_link(text),
+        "blocks": blocks,
         "mrkdwn": false,
         "parse": "none",
         "unfurl_links": false,

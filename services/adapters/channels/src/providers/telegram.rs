@@ -3,14 +3,14 @@
 use std::time::Duration;
 
 use contracts::problem::Problem;
-use reqwest::RequestBuilder;
+use reqwest::{Client, RequestBuilder};
 use serde_json::{Value, json};
 
 use super::{
-    Message, Post, Provider, Received, Request, is_numeric, is_same_secret, is_set, items_at,
-    number_at, parse_json, require_match, shortened, text_at,
+    FORWARDED, Message, NOT_TEXT, Post, Provider, Received, Request, is_numeric, is_same_secret,
+    is_set, items_at, number_at, parse_json, require_match, shortened, text_at,
 };
-use crate::text::without_quotations;
+use crate::{settings::Settings, text::without_quotations};
 
 pub static PROVIDER: Provider = Provider {
     required: &[
@@ -23,12 +23,22 @@ pub static PROVIDER: Provider = Provider {
     receive,
     api_url: "https://api.telegram.org",
     post,
+    // A group's ID is negative, and a private chat has the ID of its user.
+    private_address: |thread, sender| {
+        Some(if thread.starts_with('-') {
+            sender
+        } else {
+            thread
+        })
+    },
     requested_delay: |_, body| {
         body.pointer("/parameters/retry_after")?
             .as_u64()
             .map(Duration::from_secs)
     },
 };
+
+pub const OWN_NAME: &str = "/result/username";
 
 const TEXT_MAX: usize = 4096;
 
@@ -53,20 +63,29 @@ fn receive(request: &Request<'_>) -> Result<Received, Problem> {
 
 fn read(update: &Value, request: &Request<'_>) -> Option<Message> {
     let message = update.get("message")?;
-    if FOREIGN.iter().any(|it| is_set(message, it)) {
-        return None;
-    }
     let is_private = text_at(message, "/chat/type")? == "private";
-    let addressed = |words: &str| addressed_words(words, is_private, request);
     let chat = number_at(message, "/chat/id")?.to_string();
     let id = number_at(message, "/message_id")?;
     // Another bot numbers the messages of the same private chat from 1 again.
     let sent_at = number_at(message, "/date").unwrap_or_default();
-    Some(Message {
+    let identified = Message {
         id: format!("{chat}/{id}/{sent_at}"),
         sender: number_at(message, "/from/id")?.to_string(),
-        text: addressed(&own_words(message)?)?,
-        written: addressed(text_at(message, "/text")?).unwrap_or_default(),
+        ..Message::default()
+    };
+    let is_foreign = FOREIGN.iter().any(|it| is_set(message, it));
+    let Some(written) = text_at(message, "/text").filter(|_text| !is_foreign) else {
+        return is_private.then_some(Message {
+            unusable: Some(if is_foreign { FORWARDED } else { NOT_TEXT }),
+            ..identified
+        });
+    };
+    let (text, addressee) = addressed_words(&own_words(message)?, is_private, request)?;
+    let written = addressed_words(written, is_private, request);
+    Some(Message {
+        text,
+        addressee,
+        written: written.map(|it| it.0).unwrap_or_default(),
         url: chat
             .strip_prefix("-100")
             .map(|it| format!("https://t.me/c/{it}/{id}")),
@@ -75,33 +94,42 @@ fn read(update: &Value, request: &Request<'_>) -> Option<Message> {
             Some(_) | None => chat,
         },
         is_public: !is_private && is_set(message, "/chat/username"),
-        ..Message::default()
+        ..identified
     })
 }
 
-/// Returns the part of a message that is meant for this channel. An empty one requests help.
-fn addressed_words(text: &str, is_private: bool, request: &Request<'_>) -> Option<String> {
+/// Returns the part of a message that is meant for this channel. An empty one requests help. Also returns the bot that it
+/// names, if another one in the group may have the same command.
+fn addressed_words(
+    text: &str,
+    is_private: bool,
+    request: &Request<'_>,
+) -> Option<(String, Option<String>)> {
     let Some(command) = text.strip_prefix('/') else {
-        return is_private.then(|| text.to_owned());
+        return is_private.then(|| (text.to_owned(), None));
     };
     let (first, rest) =
         command.split_at(command.find(char::is_whitespace).unwrap_or(command.len()));
     let (name, bot) = first.split_once('@').unwrap_or((first, ""));
     // Telegram's commands have no hyphens.
     if name.replace('_', "-").eq_ignore_ascii_case(request.channel) {
-        return Some(rest.trim().to_owned());
+        return Some((rest.trim().to_owned(), None));
     }
     let commands = request.settings.commands.iter();
     let mut names = commands.filter_map(|it| it.pattern.split_whitespace().next());
     if !is_private && !names.any(|it| it.eq_ignore_ascii_case(name)) {
         return None;
     }
-    // The bot's own name is unknown, and another one in the group may have the same command.
-    let is_ambiguous = !is_private && !bot.is_empty();
-    if is_ambiguous || command == "start" {
-        return Some(String::new());
+    if command == "start" {
+        return Some((String::new(), None));
     }
-    Some(format!("{name}{rest}"))
+    let addressee = (!is_private && !bot.is_empty()).then(|| bot.to_owned());
+    Some((format!("{name}{rest}"), addressee))
+}
+
+/// Builds the request whose response has the bot's name at [`OWN_NAME`].
+pub fn request_own_name(client: &Client, settings: &Settings) -> RequestBuilder {
+    client.get(settings.api(&format!("bot{}/getMe", settings.token)))
 }
 
 /// The positions of entities are in UTF-16 code units.
@@ -128,7 +156,7 @@ fn post(post: &Post<'_>) -> RequestBuilder {
     let text = shortened(&post.reply.text, TEXT_MAX);
     let mut body = json!({
         "chat_id": ids.next(),
-        "text": text,
+        "text": post.reply.with_link(text.clone()),
         // Telegram detects no links, mentions or commands in preformatted text.
         "entities": [{ "type": "pre", "offset": 0, "length": text.encode_utf16().count() }],
         "link_preview_options": { "is_disabled": true },

@@ -11,8 +11,8 @@ use serde_json::Value;
 use url::{Position, Url, form_urlencoded};
 
 use super::{
-    Message, Post, Provider, Received, Request, parse_form, require_match, shortened, text_at,
-    whatsapp,
+    FORWARDED, Message, Post, Provider, Received, Request, parse_form, require_match, shortened,
+    text_at, whatsapp,
 };
 use crate::text::{without_links, without_quotations};
 
@@ -25,11 +25,12 @@ pub static PROVIDER: Provider = Provider {
         ),
     ],
     optional: &[],
-    sender: whatsapp::PHONE_NUMBER,
-    is_sender: whatsapp::is_phone_number,
+    sender: whatsapp::SENDER,
+    is_sender: whatsapp::is_sender,
     receive,
     api_url: "https://api.twilio.com",
     post,
+    private_address: |thread, _| Some(thread),
     requested_delay: |_, _| None,
 };
 
@@ -73,13 +74,17 @@ fn signed_urls(configured: &str) -> Option<[String; 2]> {
 /// `id` covers all signed fields. The signature does not separate them, so a replay could change `MessageSid`.
 fn read(form: &Value, id: &str) -> Option<Message> {
     let field = |pointer| text_at(form, pointer);
-    if [field("/Forwarded"), field("/FrequentlyForwarded")].contains(&Some("true")) {
-        return None;
-    }
+    let is_forwarded = [field("/Forwarded"), field("/FrequentlyForwarded")].contains(&Some("true"));
     let from = field("/From")?;
+    let sender = from.strip_prefix("whatsapp:");
     Some(Message {
         id: id.to_owned(),
-        sender: from.strip_prefix("whatsapp:")?.to_owned(),
+        sender: sender.unwrap_or(from).to_owned(),
+        unusable: if sender.is_none() {
+            Some("it is an SMS, whose sender can be forged")
+        } else {
+            is_forwarded.then_some(FORWARDED)
+        },
         text: without_quotations(field("/Body")?),
         written: field("/Body")?.to_owned(),
         thread: format!("{}/{}/{from}", field("/AccountSid")?, field("/To")?),
@@ -90,12 +95,10 @@ fn read(form: &Value, id: &str) -> Option<Message> {
 fn post(post: &Post<'_>) -> RequestBuilder {
     let mut parts = post.thread.split('/');
     let account = parts.next().unwrap_or_default();
+    let text = shortened(&without_links(&post.reply.text), TEXT_MAX);
     let body = form_urlencoded::Serializer::new(String::new())
         .extend_pairs(["From", "To"].into_iter().zip(parts))
-        .append_pair(
-            "Body",
-            &shortened(&without_links(&post.reply.text), TEXT_MAX),
-        )
+        .append_pair("Body", &post.reply.with_link(text))
         .finish();
     post.client
         .post(

@@ -2,6 +2,7 @@
 
 use client::feed::CloudEvent;
 use contracts::{
+    connection::ConnectionNeed,
     event::EventName,
     operations::{
         execution::{ExecutionRecord, GetOutput, StepStatus, StepSummary},
@@ -11,7 +12,10 @@ use contracts::{
     plan::{Status, Verdict},
 };
 
-use crate::channel::Channel;
+use crate::{
+    channel::{Channel, is_personal},
+    server_paths::without_directories,
+};
 
 pub const NOT_UNDERSTOOD: &str =
     "the message matches no command or playbook, and no drafter is running";
@@ -27,6 +31,14 @@ pub fn describe(
     let steps = record.steps.as_deref().unwrap_or_default();
     let name = event.event_name()?;
     if Status::UNFINISHED.contains(&record.status) {
+        if name == EventName::ConnectionRequested {
+            let id = event.string_field("stepId")?;
+            let step = steps.iter().find(|it| it.id.as_str() == id)?;
+            return Some((
+                "waiting",
+                describe_need(step.awaited_connection.as_ref()?, &request),
+            ));
+        }
         // Several steps can be blocked at once. Only the last one is reported.
         let waiting = steps
             .iter()
@@ -73,9 +85,31 @@ pub fn describe(
         .iter()
         .filter(|it| it.status == StepStatus::Completed)
         .max_by_key(|it| it.ended_at);
-    let is_evident = last.is_some_and(is_reply) && !channel.settings.is_webhook();
-    (name == EventName::ExecutionCompleted && !is_evident)
-        .then(|| ("done", format!("{request} is done.")))
+    let text = if steps.iter().any(is_reply) && !may_show_results(channel, record) {
+        format!("{request} is done. Its result was sent privately.")
+    } else if last.is_some_and(is_reply) && !channel.settings.is_webhook() {
+        return None;
+    } else {
+        format!("{request} is done.")
+    };
+    (name == EventName::ExecutionCompleted).then_some(("done", text))
+}
+
+fn describe_need(need: &ConnectionNeed, request: &str) -> String {
+    let account = format!("your {} account", need.skill);
+    let action = if !need.must_connect {
+        format!("let this channel use {account}")
+    } else if need.was_rejected {
+        format!("reconnect {account}")
+    } else {
+        format!("connect {account}")
+    };
+    format!("{request} is waiting for you to {action}, under Connected accounts in the console.")
+}
+
+/// Returns whether the thread may get what the request's tools have returned.
+fn may_show_results(channel: &Channel, record: &ExecutionRecord) -> bool {
+    !is_personal(record) || record.message.iter().any(|it| channel.is_private(it))
 }
 
 fn unsuccessful(channel: &Channel, found: &GetOutput, request: &str) -> (&'static str, String) {
@@ -98,7 +132,7 @@ fn unsuccessful(channel: &Channel, found: &GetOutput, request: &str) -> (&'stati
                 format!("{request} was not understood. {}", channel.help(false))
             }
             Some(reason) if is_confidential(channel, record) => {
-                format!("{request} was denied: {reason}")
+                format!("{request} was denied: {}", without_directories(reason))
             }
             Some(_) | None => format!("{request} was denied."),
         };
@@ -144,8 +178,11 @@ fn unsuccessful(channel: &Channel, found: &GetOutput, request: &str) -> (&'stati
                 },
             ],
             [reply],
-        ) if reply.verdict == Some(Verdict::Autonomous) && is_confidential(channel, record) => {
-            error.trim_end_matches('.').to_owned()
+        ) if reply.verdict == Some(Verdict::Autonomous)
+            && is_confidential(channel, record)
+            && may_show_results(channel, record) =>
+        {
+            without_directories(error.trim_end_matches('.'))
         }
         _ => code.replace('_', " ").to_lowercase(),
     };

@@ -31,6 +31,9 @@ export const may = (grant: string) => me.value?.grants.includes(grant) ?? false;
 /** Whether the user has a grant, at least for their own executions and schedules. */
 export const mayOwn = (grant: string) => may(grant) || may(`${grant}.own`);
 
+/** Whether the user can see waiting requests: all of them, or those that the user decides. */
+export const mayReview = () => may('execution.read') || may('execution.approve');
+
 /** Whether the user has a grant for the work of one requester. */
 export const mayFor = (grant: string, requester: { id: string; via?: string } | undefined) =>
   may(grant) || (mayOwn(grant) && [requester?.id, requester?.via].includes(me.value?.id));

@@ -1,13 +1,22 @@
 /** Display text and tones for stored events. */
 import type { Json, JsonObject } from '../api/json';
-import type { Resolution } from '../api/types';
+import type { Eligible, Resolution } from '../api/types';
 import { itemCount } from './batch';
 import { budgetChange } from './budget';
 import { type HistoryEvent, isDrop, POLL_PENDING } from './history';
 import { incidentHeadline } from './incident';
-import { describeHoldScope, RESOLUTIONS, STOPS, type Tone } from './labels';
+import { describeApprovers, describeHoldScope, RESOLUTIONS, STOPS, type Tone } from './labels';
 
 const NOT_CONFIRMED = 'NOT_CONFIRMED';
+
+function teamChange({ added, removed }: JsonObject): string {
+  const describe = (verb: string, people: Json | undefined) => {
+    const all = (people ?? []) as unknown as Eligible[];
+    const names = all.map((one) => describeApprovers([one]));
+    return names.length > 0 ? [`${verb} ${names.join(', ')}`] : [];
+  };
+  return `Approvers changed: ${[...describe('added', added), ...describe('removed', removed)].join('; ')}`;
+}
 
 /** Returns a short description of an event. The actor and the step are displayed next to it. */
 export function describeEvent(entry: HistoryEvent): string {
@@ -64,6 +73,8 @@ export function describeEvent(entry: HistoryEvent): string {
       return `Batch started with ${itemCount(Number(data.items))}`;
     case 'execution.batch.finished':
       return `Batch finished: ${itemCount(Number(data.completed))} completed${data.failed ? `, ${data.failed} failed` : ''}`;
+    case 'execution.approvers.changed':
+      return teamChange(data);
     case 'execution.vote.lapsed':
       return `A vote lapsed: ${String(data.approver ?? data.voter)} ${data.cause === 'revoked' ? 'was revoked' : 'is no longer eligible'}`;
     case 'execution.step.queued':

@@ -395,6 +395,11 @@ function dropItem(state: State, item: StepState, { actorId, data }: HistoryEvent
   state.finishedItems.set(item.id, item);
 }
 
+function changedApprovers(before: Eligible[], { added, removed }: JsonObject): Eligible[] {
+  const gone = new Set(((removed ?? []) as Json[]).map((one) => printJson(one)));
+  return [...before.filter((one) => !gone.has(printJson(one))), ...((added ?? []) as unknown as Eligible[])];
+}
+
 function applyToStep(state: State, step: StepState, entry: HistoryEvent) {
   const { data, at } = entry;
   switch (entry.event) {
@@ -473,6 +478,9 @@ function applyToStep(state: State, step: StepState, entry: HistoryEvent) {
       endSpan(step, at);
       step.status = data.confirmed ? 'permitted' : 'failed';
       step.block = undefined;
+      return;
+    case 'execution.approvers.changed':
+      if (step.block) step.block = { ...step.block, eligible: changedApprovers(step.block.eligible, data) };
       return;
     case 'execution.vote.lapsed':
       step.castVotes = step.castVotes.filter((vote) => (vote.via ?? vote.by) !== data.voter);

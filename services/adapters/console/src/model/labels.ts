@@ -97,7 +97,7 @@ export function describeApprovers(eligible: Eligible[], quorum = 1): string {
   if (grants.includes('execution.approve')) parts.push(quorum === 1 ? 'an approver' : 'the approvers');
   if (named.length > 0)
     parts.push(`${quorum === 1 ? 'a user' : 'the users'} with the grant ${list(named, 'or')}`);
-  return count + (list(parts, 'or') || 'an approver');
+  return parts.length > 0 ? count + list(parts, 'or') : 'a team that has no members';
 }
 
 export const RESTORE_SCOPE = 'skill:core.restore';

@@ -8,7 +8,8 @@ type Role = NonNullable<Input<'principal.add'>['roles']>[number];
 export const ROLES: Record<Role, string> = {
   viewer: 'Reads everything except payloads',
   dashboard: 'Subscribes to views on NATS',
-  approver: 'Approves and rejects requests',
+  approver: 'Votes on requests, and reads all calls',
+  'team-approver': 'Votes, and reads only the calls that they decide',
   submitter: 'Submits work, and cancels anyone’s',
   operator: 'Pauses, retries and cancels work',
   auditor: 'Reviews and exports the audit trail',

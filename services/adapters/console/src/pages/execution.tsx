@@ -1,4 +1,4 @@
-import { useEffect } from 'preact/hooks';
+import { useEffect, useState } from 'preact/hooks';
 import { ApiError, get, may } from '../api/client';
 import { feedPosition } from '../api/shared-feed';
 import type { CallSummary, ExecutionRecord } from '../api/types';
@@ -26,11 +26,22 @@ const HistoryTab = lazy(async () => (await import('./execution/history-tab')).Hi
 
 /** One request: what it does, how it ended and what to do next. Its events are in a separate tab. */
 export function Execution({ id }: { id: string }) {
+  const [isRevealed, setRevealed] = useState(false);
+  return <Request key={isRevealed} {...{ id, isRevealed }} toggleSecrets={() => setRevealed(!isRevealed)} />;
+}
+
+interface RequestProps {
+  id: string;
+  isRevealed: boolean;
+  toggleSecrets: () => void;
+}
+
+function Request({ id, isRevealed, toggleSecrets }: RequestProps) {
   const url = useLocation();
   const { value, error, reload } = useLoad(`record ${id}`, (signal) =>
     get<'execution.get'>(`/v1/executions/${id}`, { includeSummaries: true, atLeast: feedPosition() }, signal),
   );
-  const trace = useHistory(id, reload);
+  const trace = useHistory(id, reload, isRevealed);
   const replay = useReplay(trace, value?.execution, Number(url.searchParams.get('version')) || undefined);
 
   const title = value?.summary && plainText(value.summary.title);
@@ -87,6 +98,16 @@ export function Execution({ id }: { id: string }) {
             <UntrustedText text={chosen} length={120} />
           </b>
           .
+        </p>
+      )}
+      {(isRevealed || (trace.hasSecrets && (isHistory || !step?.block))) && (
+        <p class="cut">
+          {isRevealed
+            ? 'If these values belong to someone else, the access log records that you revealed them.'
+            : 'Secrets and the results of other people’s accounts are masked.'}{' '}
+          <button type="button" class="more" onClick={toggleSecrets}>
+            {isRevealed ? 'Hide masked values' : 'Show masked values'}
+          </button>
         </p>
       )}
       {isHistory ? (
@@ -167,6 +188,7 @@ function NotFound({ url }: { url: URL }) {
     <div class="not-found">
       <EmptyState title="Execution not found">
         It may belong to another workspace{!may('execution.read') && ' or requester'}.{' '}
+        {!may('execution.read') && may('execution.approve') && 'Or a colleague has already decided it. '}
         <a href="/executions">Show all activity</a>
       </EmptyState>
       <OtherWorkspaces path={url.pathname + url.search} />

@@ -49,6 +49,7 @@ export const PAGES: NavItem[] = [
     name: 'Inbox',
     destination: 'Inbox',
     grant: 'execution.read',
+    alternatives: ['execution.approve'],
     shortcut: 'a',
     keywords: 'approvals',
   },

@@ -1,6 +1,6 @@
 import type { ComponentChildren } from 'preact';
 import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks';
-import { get, may, mayOwn, me, reachable } from '../api/client';
+import { get, may, mayOwn, mayReview, me, reachable } from '../api/client';
 import { workspaces } from '../api/session';
 import { feedPosition, link, openFeed, useFeed } from '../api/shared-feed';
 import { rememberWorkspace } from '../api/workspace';
@@ -32,7 +32,7 @@ const COUNTED_MAX = 50;
 export const topic = new Store('');
 
 export async function refreshPendingCount() {
-  if (!may('execution.read')) return;
+  if (!mayReview()) return;
   try {
     const page = await get<'approval.list'>('/v1/approvals', { limit: COUNTED_MAX, atLeast: feedPosition() });
     pendingApprovalCount.set(approvableCount(page));

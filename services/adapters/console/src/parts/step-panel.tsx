@@ -1,5 +1,5 @@
 import { actionOfStep } from '../api/catalog';
-import { get, may } from '../api/client';
+import { get, may, mayReview } from '../api/client';
 import { type Json, stringifyJson } from '../api/json';
 import type { CallSummary, ExecutionRecord } from '../api/types';
 import { stepLink } from '../model/approval';
@@ -55,7 +55,7 @@ export function StepPanel(props: Props) {
     );
   const attempts = step.spans.filter((span) => span.kind === 'run' && !step.batch);
   // `StepApproval` displays the current inputs, their corrections and the policy's reason.
-  const pending = isPast || !may('execution.read') ? undefined : step.block;
+  const pending = isPast || !mayReview() ? undefined : step.block;
   // Someone who follows a notification's link expects a vote. Other readers need only the outcome.
   const isVoteOver =
     !isPast &&

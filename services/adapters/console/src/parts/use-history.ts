@@ -1,7 +1,9 @@
 import { useEffect, useRef, useState } from 'preact/hooks';
 import { ApiError, get } from '../api/client';
+import { printJson } from '../api/json';
 import { feedPosition, useFeed } from '../api/shared-feed';
 import type { Output } from '../api/types';
+import { MASK } from '../model/form-values';
 import { fromFeedEvent, fromTraceEntry, type HistoryEvent } from '../model/history';
 import { useThrottled } from './load';
 
@@ -13,12 +15,14 @@ export interface History {
   /** False until all stored events have been read. */
   isComplete: boolean;
   error: unknown;
+  /** Whether an event has a secret, or a personal account's result, that is masked. */
+  hasSecrets: boolean;
   reload: () => void;
 }
 
 /** Loads the stored events of an execution page by page, then appends new events as they arrive. */
-export function useHistory(id: string, changed: () => void): History {
-  const [shown, show] = useState<Omit<History, 'reload'>>({
+export function useHistory(id: string, changed: () => void, revealSecrets: boolean): History {
+  const [shown, show] = useState<Omit<History, 'reload' | 'hasSecrets'>>({
     events: [],
     isComplete: false,
     error: undefined,
@@ -28,6 +32,7 @@ export function useHistory(id: string, changed: () => void): History {
   const reading = useRef<AbortController | undefined>(undefined);
   const isBehind = useRef(false);
   const hidesPayloads = useRef(false);
+  const hasSecrets = useRef(false);
   const changedSoon = useThrottled(changed, 1000);
   // Drawing the time axis visits every event, so long histories are rendered less often.
   const period = Math.min(1000, Math.max(60, shown.events.length));
@@ -38,11 +43,7 @@ export function useHistory(id: string, changed: () => void): History {
     const query = { after, limit: PAGE, atLeast: feedPosition() };
     if (!hidesPayloads.current) {
       try {
-        return await get<'trace.get'>(
-          path,
-          { ...query, includePayloads: true, revealSecrets: false },
-          signal,
-        );
+        return await get<'trace.get'>(path, { ...query, includePayloads: true, revealSecrets }, signal);
       } catch (error) {
         if (!(error instanceof ApiError) || error.status !== 403) throw error;
         // Users without access to payloads can still see the events.
@@ -63,8 +64,9 @@ export function useHistory(id: string, changed: () => void): History {
         isBehind.current = false;
         let after: number | null | undefined = known.current.at(-1)?.version ?? 0;
         while (after !== null && after !== undefined) {
-          const { entries, nextAfter } = await page(after, control.signal);
+          const { entries, nextAfter, secretsMasked } = await page(after, control.signal);
           if (control.signal.aborted) return;
+          if (secretsMasked) hasSecrets.current = true;
           known.current.push(...entries.map(fromTraceEntry));
           const isComplete: boolean = wasComplete || !nextAfter;
           if (isComplete === wasComplete) rerender();
@@ -99,7 +101,8 @@ export function useHistory(id: string, changed: () => void): History {
         if (version <= (last?.version ?? 0)) continue;
         // Only the server knows whether a rejection or a failure stops the run.
         const needsStatus = !event.status && /\.(?:rejected|answered|step\.failed)$/.test(event.type);
-        if (reading.current || needsStatus || version !== (last?.version ?? 0) + 1) {
+        const isMasked = printJson(event.data).includes(MASK);
+        if (reading.current || needsStatus || isMasked || version !== (last?.version ?? 0) + 1) {
           read();
           return;
         }
@@ -112,5 +115,5 @@ export function useHistory(id: string, changed: () => void): History {
       changedSoon();
     },
   });
-  return { ...shown, reload: read };
+  return { ...shown, hasSecrets: hasSecrets.current, reload: read };
 }

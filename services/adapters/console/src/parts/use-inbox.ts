@@ -12,7 +12,7 @@ import { pendingApprovalCount, refreshPendingCount } from './shell';
 
 /** The events that open or close an approval, or change its details. */
 const DECIDING =
-  /\.execution\.(?:step\.(?:blocked|corrected|answered)|approved|rejected|vote\.lapsed|commented|caller\.reported|cancel\.requested|stopping|failed)$|\.task\.(?:continued|closed)$/;
+  /\.execution\.(?:step\.(?:blocked|corrected|answered)|approved|rejected|approvers\.changed|vote\.lapsed|commented|caller\.reported|cancel\.requested|stopping|failed)$|\.task\.(?:continued|closed)$/;
 
 /** Loads pending approvals and follows their changes. Only `limit` may change between renders. */
 export function useInbox(query: { all: true | null; executionId: string | null; limit: number }) {

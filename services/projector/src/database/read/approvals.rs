@@ -25,6 +25,8 @@ pub struct ApprovalFilter {
     pub voter: Option<Actor>,
     /// Whether to include approvals that `voter` may not vote on.
     pub all: bool,
+    /// Limits those to the executions in whose audience this caller is.
+    pub audience: Option<Actor>,
     /// The current time. Expired approvals are omitted, because they can no longer be voted on.
     pub now: Timestamp,
 }
@@ -154,6 +156,8 @@ fn filter(query: &mut QueryBuilder<Sqlite>, criteria: &ApprovalFilter) {
     if !criteria.all {
         query.push(" AND ");
         push_eligibility(query, criteria);
+    } else if let Some(caller) = &criteria.audience {
+        super::audiences::push_audience_of(query, "a.execution", &criteria.workspace, caller);
     }
 }
 

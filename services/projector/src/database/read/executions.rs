@@ -45,7 +45,7 @@ pub struct ExecutionFilter {
     pub actor_or_via: Option<PrincipalId>,
     /// The same, but also matches the end user of the execution's task.
     pub principal: Option<PrincipalId>,
-    /// Limits the list to the executions that this principal owns. See [`Actor::owns`].
+    /// Limits the list to the executions that this principal [owns](Actor::owns), or in whose audience it is.
     pub owner: Option<Actor>,
     /// Matches what revoking this principal holds: the executions that it owns, and the tasks that act for it.
     pub revoked: Option<Actor>,
@@ -438,7 +438,7 @@ fn push_principals(query: &mut QueryBuilder<Sqlite>, filter: &ExecutionFilter) {
         query.push(" AND drafter = ").push_bind(drafter.as_str());
     }
     if let Some(owner) = &filter.owner {
-        push_owner(query, owner, "task");
+        super::audiences::push_audience(query, &filter.workspace, owner);
     }
 }
 

@@ -1,6 +1,7 @@
 //! The standing approvals of all tasks, including implicit ones.
 
 use contracts::{
+    facts::Actor,
     ids::{BlockId, WorkspaceId},
     operations::task::ListedStandingApproval,
     task::StandingApproval,
@@ -13,19 +14,25 @@ use super::{Page, ReadError, Reader, parse_json_string, parse_optional};
 
 impl Reader {
     /// Lists the usable approvals by earliest expiry. `after` identifies the last one of the previous page.
+    /// `audience` limits them to the votes on executions in whose audience that caller is.
     pub async fn standing_approvals(
         &self,
-        workspace: &WorkspaceId,
+        (workspace, audience): (&WorkspaceId, Option<&Actor>),
         now: Timestamp,
         after: Option<(Timestamp, BlockId)>,
         limit: u32,
     ) -> Result<Page<ListedStandingApproval>, ReadError> {
         let (mut snapshot, position) = self.snapshot().await?;
-        let total = usable("SELECT COUNT(*)", workspace, now)
+        let total = usable("SELECT COUNT(*)", workspace, audience, now)
             .build_query_scalar()
             .fetch_one(&mut *snapshot)
             .await?;
-        let mut query = usable("SELECT s.task, s.approval, e.actor", workspace, now);
+        let mut query = usable(
+            "SELECT s.task, s.approval, e.actor",
+            workspace,
+            audience,
+            now,
+        );
         if let Some((at, id)) = after {
             query
                 .push(" AND (s.expires_at, s.id) > (")
@@ -41,7 +48,12 @@ impl Reader {
     }
 }
 
-fn usable(select: &str, workspace: &WorkspaceId, now: Timestamp) -> QueryBuilder<Sqlite> {
+fn usable(
+    select: &str,
+    workspace: &WorkspaceId,
+    audience: Option<&Actor>,
+    now: Timestamp,
+) -> QueryBuilder<Sqlite> {
     let mut query = QueryBuilder::new(select);
     query.push(
         " FROM standing_approvals s LEFT JOIN tasks t ON t.workspace = s.workspace AND t.id = s.task \
@@ -54,6 +66,9 @@ fn usable(select: &str, workspace: &WorkspaceId, now: Timestamp) -> QueryBuilder
         " AND coalesce(t.expires_at, s.expires_at) > ",
     ] {
         query.push(expiry).push_bind(now.as_millis());
+    }
+    if let Some(caller) = audience {
+        super::audiences::push_audience_of(&mut query, "e.id", workspace, caller);
     }
     query
 }

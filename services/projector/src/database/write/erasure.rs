@@ -148,6 +148,7 @@ const fn deletions(kind: AggregateKind) -> &'static [&'static str] {
             "DELETE FROM effects WHERE workspace = ? AND execution = ?",
             "DELETE FROM approvals WHERE workspace = ? AND execution = ?",
             "DELETE FROM approval_names WHERE workspace = ? AND execution = ?",
+            "DELETE FROM audiences WHERE workspace = ? AND execution = ?",
         ],
         AggregateKind::Task => &[
             "DELETE FROM tasks WHERE workspace = ? AND id = ?",

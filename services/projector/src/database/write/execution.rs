@@ -1,4 +1,4 @@
-//! The auxiliary tables of an execution: effects, cached records, skills and pending approvals. Each write replaces
+//! The auxiliary tables of an execution: effects, cached records, skills, audience and pending approvals. Each write replaces
 //! the previous data.
 
 use std::sync::LazyLock;
@@ -11,6 +11,7 @@ use summary::Summaries;
 
 use super::{ChunkedStatement, Write, WriteError, chunks, normalize_for_search, signed};
 use crate::{
+    audience::AudienceRow,
     database::rows::{ApprovalRow, ExecutionRow},
     effects::{EffectRow, Status},
     search_terms::SearchRow,
@@ -30,6 +31,14 @@ static UPSERT_EFFECTS: LazyLock<ChunkedStatement> = LazyLock::new(|| {
         9,
         "ON CONFLICT (workspace, execution, step) DO UPDATE SET same = excluded.same, similar = excluded.similar, \
          status = excluded.status, since = excluded.since, is_read = excluded.is_read, rejection = excluded.rejection",
+    )
+});
+
+static REPLACE_AUDIENCES: LazyLock<ChunkedStatement> = LazyLock::new(|| {
+    ChunkedStatement::new(
+        "REPLACE INTO audiences (workspace, execution, member, is_current, known_at)",
+        5,
+        "",
     )
 });
 
@@ -84,6 +93,25 @@ impl Write<'_> {
                     .bind(row.since.as_millis())
                     .bind(row.identity.is_read)
                     .bind(rejection);
+            }
+            query.execute(&mut *self.transaction).await?;
+        }
+        Ok(())
+    }
+
+    pub async fn audiences(
+        &mut self,
+        rows: &[(&AggregateId, AudienceRow)],
+    ) -> Result<(), WriteError> {
+        for chunk in chunks(rows) {
+            let mut query = sqlx::query(REPLACE_AUDIENCES.for_rows(chunk.len()));
+            for (aggregate, row) in chunk {
+                query = query
+                    .bind(aggregate.workspace().as_str())
+                    .bind(aggregate.id())
+                    .bind(&row.member)
+                    .bind(row.is_current)
+                    .bind(row.known_at.map(signed));
             }
             query.execute(&mut *self.transaction).await?;
         }

@@ -31,6 +31,7 @@ pub(super) async fn execution_rows(
     let mut skills = Vec::new();
     let mut effects = Vec::new();
     let mut search_rows = Vec::new();
+    let mut audiences = Vec::new();
     for (aggregate, fold) in touched {
         let aggregate = &*aggregate;
         let collecting = async {
@@ -72,6 +73,8 @@ pub(super) async fn execution_rows(
                     None => write.delete_effect(aggregate, &step).await?,
                 }
             }
+            let members = fold.audience.take_changes(&row.approvals);
+            audiences.extend(members.into_iter().map(|it| (aggregate, it)));
             let waiting = !row.approvals.is_empty();
             if waiting || fold.waiting {
                 votes_changed.push(rows.len());
@@ -97,6 +100,7 @@ pub(super) async fn execution_rows(
     write.executions(&rows).await?;
     write.execution_skills(&skills).await?;
     write.effects(&effects).await?;
+    write.audiences(&audiences).await?;
     write.search_terms(&search_rows).await?;
     for row in votes_changed
         .into_iter()

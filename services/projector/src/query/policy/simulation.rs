@@ -44,7 +44,7 @@ use crate::{
         verdicts::RecordedExecution,
     },
     log,
-    payload_access::{PayloadAccess, Target},
+    payload_access::{Target, Viewer},
     query::{Findings, cursor::ListId, execution},
     query_context::Api,
     secrets, summaries,
@@ -82,7 +82,8 @@ pub async fn simulate(
     let overlay = Arc::new(Overlay::of(&input.bundle).unwrap_or_default());
     if overlay.reads_inputs() {
         // The simulated verdicts would reveal any input to the author of the bundle.
-        PayloadAccess::of(principal).read(None, Target::Any)?;
+        let viewer = Viewer::of(api, principal);
+        viewer.of_request(None, Target::Any).require()?;
     }
     api.read_position
         .wait_for_lists(input.at_least.as_ref())

@@ -1,5 +1,7 @@
 //! Events written by the executor, covering the lifecycle of runs and steps.
 
+use std::collections::BTreeSet;
+
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
@@ -8,7 +10,7 @@ use crate::{
     canonical::Digest,
     concurrency::{ConcurrencyLimit, SlotHolder},
     connection::{ConnectionNeed, UsedConnection},
-    facts::ApprovalRule,
+    facts::{ApprovalRule, Eligible},
     hold::HeldSteps,
     ids::{
         BlockId, ExecutionId, Fingerprint, Incarnation, Pin, PlanId, PrincipalId, QuestionId,
@@ -71,6 +73,18 @@ payload! {
         catalogue: u64,
         #[serde(rename = "factsdigest")]
         facts_digest: Digest,
+    }
+
+    /// A team that decides an approval request has changed. The votes of those who remain still count.
+    ApproversChanged {
+        execution_id: ExecutionId,
+        run_id: RunId,
+        step_id: StepId,
+        block_id: BlockId,
+        added: BTreeSet<Eligible>,
+        removed: BTreeSet<Eligible>,
+        changed_at: Timestamp,
+        catalogue: u64,
     }
 
     /// A vote no longer counts, because the approver was revoked or lost the right to cast it. If the quorum had

@@ -6,7 +6,10 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::actor::{Actor, ActorType};
-use crate::{ids::PrincipalId, time::Timestamp};
+use crate::{bundle::Bundle, ids::PrincipalId, time::Timestamp};
+
+/// The start of a team's name in `@approvers`.
+pub const TEAM_PREFIX: &str = "team:";
 
 /// The approvals that a blocked step needs before it can run.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -14,7 +17,7 @@ use crate::{ids::PrincipalId, time::Timestamp};
 pub struct ApprovalRule {
     /// The number of distinct approvers required, at least 1. The requester never counts as one.
     pub quorum: u32,
-    /// The eligible approvers. A voter must match at least one entry. Never empty.
+    /// The eligible approvers. A voter must match at least one entry. Empty only if its teams have lost all members.
     pub eligible: BTreeSet<Eligible>,
     pub expires_after_ms: u64,
     /// Whether a vote must include the plan's hash.
@@ -25,6 +28,23 @@ pub struct ApprovalRule {
     /// Whether an approver may approve their own correction of the step. It never applies to high-risk steps.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub edit_and_approve: bool,
+    /// The approvers as each deciding policy lists them, if any of them names a team. `eligible` has those who are on
+    /// every list, and follows the teams while the step waits.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub lists: BTreeSet<ApproverList>,
+}
+
+/// The approvers that one policy lists.
+#[derive(
+    Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema,
+)]
+#[serde(rename_all = "camelCase")]
+pub struct ApproverList {
+    /// Names from the bundle's `teams`.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub teams: BTreeSet<String>,
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub others: BTreeSet<Eligible>,
 }
 
 /// A principal or group that may vote.
@@ -83,6 +103,31 @@ impl fmt::Display for Eligible {
     }
 }
 
+impl ApproverList {
+    /// Returns everyone on the list, or `None` if `members` does not know one of its teams.
+    pub fn resolve(
+        &self,
+        members: impl Fn(&str) -> Option<BTreeSet<Eligible>>,
+    ) -> Option<BTreeSet<Eligible>> {
+        let mut all = self.others.clone();
+        for team in &self.teams {
+            all.extend(members(team)?);
+        }
+        Some(all)
+    }
+}
+
+/// Uses the syntax of policy annotations.
+impl fmt::Display for ApproverList {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let teams = self.teams.iter().map(|it| format!("{TEAM_PREFIX}{it}"));
+        let entries: Vec<_> = teams
+            .chain(self.others.iter().map(ToString::to_string))
+            .collect();
+        f.write_str(&entries.join(", "))
+    }
+}
+
 impl Deputy {
     /// Creates a deputy with no time bounds.
     pub const fn always(who: Eligible) -> Self {
@@ -113,6 +158,25 @@ impl fmt::Display for Deputy {
 }
 
 impl ApprovalRule {
+    /// Returns who is eligible under the teams of `bundle`, or `None` if the rule has no teams or one no longer exists.
+    pub fn current_approvers(&self, bundle: &Bundle) -> Option<BTreeSet<Eligible>> {
+        let mut lists = self.lists.iter();
+        let resolve = |list: &ApproverList| list.resolve(|team| bundle.voting_members(team));
+        let first = resolve(lists.next()?)?;
+        lists.try_fold(first, |common, list| Some(&common & &resolve(list)?))
+    }
+
+    /// Returns whether both rules differ at most in the members of their teams.
+    pub fn is_same_but_for_members(&self, other: &Self) -> bool {
+        let has_same_teams = !self.lists.is_empty() && self.lists == other.lists;
+        let with_other_members = Self {
+            eligible: other.eligible.clone(),
+            lists: other.lists.clone(),
+            ..self.clone()
+        };
+        (has_same_teams || self.eligible == other.eligible) && with_other_members == *other
+    }
+
     /// Returns whether votes that satisfy this rule always satisfy `other` too.
     pub fn implies(&self, other: &Self) -> bool {
         let anyone = Eligible::Grant(crate::registry::Grant::ExecutionApprove.as_str().to_owned());

@@ -24,6 +24,10 @@ pub fn is_reply(skill: &Pin, action: &ActionName) -> bool {
 /// The field of `metadata` that stores an intent's [`SourceMessage`].
 pub const MESSAGE_FIELD: &str = "message";
 
+/// The field of `metadata` with the reason why a channel has not accepted a message. Such an intent only records that, and
+/// is rejected.
+pub const DENIAL_FIELD: &str = "controlPlane.denied";
+
 /// The channel of the intents that request confirmation of an edit to the project file.
 pub const CONFIRMATION_CHANNEL: &str = "project";
 

@@ -128,6 +128,7 @@ impl Stage {
             | EventName::StepJudged => Self::Policy,
             EventName::StepBlocked
             | EventName::StepCompared
+            | EventName::ApproversChanged
             | EventName::VoteLapsed
             | EventName::StepAnswered
             | EventName::ExecutionApproved

@@ -15,7 +15,8 @@ pub struct UnknownGrant(String);
 macro_rules! grants {
     ($($(#[$doc:meta])* $name:ident = $text:literal;)+) => {
         /// A permission that a principal can hold. A grant that ends in `.own` applies only to the executions and
-        /// schedules that the principal requested.
+        /// schedules that the principal requested. For reading, it also covers the calls that act for a user, and those
+        /// that the user decides.
         #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
         pub enum Grant { $($(#[$doc])* $name),+ }
 

@@ -66,9 +66,12 @@ roles! {
     Worker = "worker", "reports the results of the steps assigned to it" [
         StepReport
     ];
-    Approver = "approver", "reviews and votes on pending approvals" [
+    Approver = "approver", "votes on pending approvals, and reads all calls" [
         ExecutionApprove ExecutionComment ExecutionRead TraceRead TracePayloads PolicyRead SkillRead
         ScheduleList
+    ];
+    TeamApprover = "team-approver", "votes on pending approvals, and reads only the calls that it decides" [
+        ExecutionApprove ExecutionComment ExecutionReadOwn TraceReadOwn SkillRead
     ];
     Operator = "operator", "monitors, pauses, retries and cancels executions" [
         PlanVerify ExecutionStart ExecutionCancel ExecutionPause ExecutionRetry ExecutionResolve HoldSet
@@ -106,6 +109,20 @@ impl Role {
             requested.insert(Self::Agent);
         }
         requested
+    }
+
+    /// Returns the roles that both sets have. `approver` includes everything that `team-approver` permits.
+    pub fn common(one: &BTreeSet<Self>, other: &BTreeSet<Self>) -> BTreeSet<Self> {
+        let mut common = one & other;
+        let votes = |roles: &BTreeSet<Self>| roles.iter().any(|it| it.can_vote());
+        if votes(one) && votes(other) && !votes(&common) {
+            common.insert(Self::TeamApprover);
+        }
+        common
+    }
+
+    pub fn can_vote(self) -> bool {
+        self.grants().contains(&Grant::ExecutionApprove)
     }
 
     /// Returns the grants that the role gives to a principal of this type. An agent can create schedules only if

@@ -90,6 +90,7 @@ fn required_by_reference(event: EventName) -> Option<&'static [&'static str]> {
         | EventName::PrincipalTokensChanged
         | EventName::ConnectionChanged
         | EventName::PrincipalRevoked
+        | EventName::ApproversChanged
         | EventName::VoteLapsed
         | EventName::StepQueued
         | EventName::ConnectionRequested

@@ -308,9 +308,13 @@ fn the_grants_page_matches_the_committed_file() {
                     format!("; with `{member}`, also `{grant}` for other principals' requests")
                 }
             });
-        let own = operation
-            .own_grant
-            .map(|it| format!("; or `{it}` for the caller's own work"));
+        let own = operation.own_grant.map(|it| {
+            if it == Grant::ExecutionApprove {
+                format!("; or `{it}` for the calls that the caller decides")
+            } else {
+                format!("; or `{it}` for the caller's own work")
+            }
+        });
         let all: Vec<String> = own.into_iter().chain(variations).collect();
         let sufficient = operation
             .grant

@@ -152,6 +152,10 @@ fn fields(event: EventName) -> Value {
             "holders": [{ "executionId": EXECUTION, "call": { "stepId": "refund", "version": 7 }, "since": AT }],
             "updatedAt": AT,
         }),
+        EventName::ApproversChanged => of_step(json!({
+            "blockId": BLOCK, "added": [{ "principal": "ada" }], "removed": [{ "grant": "team.finance" }],
+            "changedAt": AT, "catalogue": 17,
+        })),
         EventName::VoteLapsed => of_step(json!({
             "blockId": BLOCK, "voter": "grace@example.org", "cause": "revoked", "lapsedAt": AT, "catalogue": 17,
             "approver": "ada",

@@ -23,7 +23,7 @@ impl ExecutionState {
     }
 
     /// Returns the person that the execution's task acts for, if that name could be a principal's.
-    pub(super) fn end_user(&self) -> Option<PrincipalId> {
+    pub fn end_user(&self) -> Option<PrincipalId> {
         self.end_user_name(None)?.parse().ok()
     }
 

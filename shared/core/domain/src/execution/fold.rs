@@ -185,6 +185,7 @@ fn apply(known: &mut ExecutionState, recorded: &RecordedEvent) -> FoldResult {
         Event::ExecutionRejected(event) => votes::rejected(known, recorded, event),
         Event::StepAnswered(event) => votes::answered(known, recorded, event),
         Event::StepCompared(event) => votes::compared(known, event),
+        Event::ApproversChanged(event) => votes::approvers_changed(known, event),
         Event::VoteLapsed(event) => votes::vote_lapsed(known, event),
         Event::ConnectionRequested(event) => steps::connection_requested(known, event),
         Event::StepQueued(event) => steps::queued(known, event),

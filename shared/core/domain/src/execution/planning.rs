@@ -8,6 +8,7 @@ use contracts::{
         planner::{DraftRequested, PlanCompiled, PlanRejected, PlanSource, RejectionCause},
     },
     ids::PlanId,
+    operations::intent::DENIAL_FIELD,
     plan::Finding,
     time::Timestamp,
 };
@@ -20,6 +21,9 @@ pub const DRAFTS_MAX: u32 = 5;
 
 /// Time allowed for an external planner to submit each draft: 1 hour.
 pub const DRAFT_EXPIRES_AFTER_MS: u64 = 60 * 60 * 1000;
+
+/// The code of the finding for a message that its channel has not accepted.
+pub const MESSAGE_DENIED: &str = "MESSAGE_DENIED";
 
 /// Returns the events that the planner appends next.
 pub fn decide(state: &Execution, catalogue: &Catalogue, now: Timestamp) -> Vec<Event> {
@@ -68,6 +72,17 @@ pub fn decide(state: &Execution, catalogue: &Catalogue, now: Timestamp) -> Vec<E
 
 fn plan_intent(known: &ExecutionState, catalogue: &Catalogue, now: Timestamp) -> Vec<Event> {
     let intent = &known.intent;
+    let denial = intent.metadata.as_ref().and_then(|it| it.get(DENIAL_FIELD));
+    if known.rules.record_denied_messages()
+        && let Some(reason) = denial.and_then(serde_json::Value::as_str)
+    {
+        let finding = Finding {
+            path: String::new(),
+            code: MESSAGE_DENIED.to_owned(),
+            message: reason.to_owned(),
+        };
+        return vec![rejected_uncompiled(known, vec![finding], catalogue, now)];
+    }
     if let Some(draft) = &intent.draft {
         let source = Source::Draft {
             draft,

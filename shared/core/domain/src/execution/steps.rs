@@ -12,6 +12,7 @@
 //! * [`restored`]: whether the step may have run before a restore
 //! * [`sessions`]: whether the session that the step was approved for is lost
 //! * [`skipping`]: whether the step is skipped
+//! * [`teams`]: whether its approvers have changed
 //! * [`warnings`]: the warnings shown to its approvers
 
 mod batches;
@@ -25,6 +26,7 @@ mod queueing;
 mod restored;
 mod sessions;
 mod skipping;
+mod teams;
 mod waiting;
 mod warnings;
 
@@ -93,7 +95,8 @@ pub(super) enum Transition {
     Advance(Event),
     /// The step is ready but must wait until the hold is lifted.
     Held(Arc<Hold>),
-    /// The event may prevent other steps from starting: an attempt failed, or a batch needs approval again.
+    /// The event may prevent other steps from starting: an attempt failed, a batch needs approval again, or
+    /// approvers have changed.
     Exclusive(Event),
     /// The step finishes without a new call: its wait has elapsed, a success was reported, or it is skipped.
     Finished(Event),
@@ -124,6 +127,11 @@ pub(super) fn next_transition(
         } else {
             Transition::Finished(event)
         };
+    }
+    if state.is_waiting_to_start()
+        && let Some(event) = teams::change_event(known, run, (&step.id, state), context)
+    {
+        return Transition::Exclusive(event);
     }
     if state.is_waiting_to_start()
         && let Some(event) = lapsing::lapse_event(known, run, &step.id, state, context)

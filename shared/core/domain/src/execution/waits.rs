@@ -213,11 +213,12 @@ pub fn hold_recheck_at(state: &Execution, now: Timestamp) -> Option<Timestamp> {
     Some(last.plus_ms(times * HOLD_RECHECK_MS))
 }
 
-/// The name of the timer for an execution with unused votes. Revoking or changing a principal fires it.
+/// The name of the timer for an execution that has unused votes or waits for a team. Activating a policy, and revoking or
+/// changing a principal, fire it.
 pub const VOTER_CHANGED: &str = "voter-changed";
 
-/// Returns the due time of the [`VOTER_CHANGED`] timer, or `None` if no unexpired approval request has an unused
-/// vote. The timer only makes a lapse visible early: votes are checked again before every attempt.
+/// Returns the due time of the [`VOTER_CHANGED`] timer, or `None` if no unexpired approval request has a team or
+/// an unused vote. Both are also checked before every attempt.
 pub fn vote_recheck_at(state: &Execution, now: Timestamp) -> Option<Timestamp> {
     let known = state.valid_state()?;
     let Stage::Running(run) = &known.stage else {
@@ -226,8 +227,8 @@ pub fn vote_recheck_at(state: &Execution, now: Timestamp) -> Option<Timestamp> {
     let steps = run.steps.values();
     let waiting = steps.filter(|step| known.may_progress(step) && step.is_waiting_to_start());
     let blocks = waiting.flat_map(Step::approval_requests);
-    let voted = blocks.filter(|block| !block.votes.is_empty());
-    let last = voted.map(|block| block.opened.expires_at).max();
+    let affected = blocks.filter(|it| !it.votes.is_empty() || !it.opened.approval.lists.is_empty());
+    let last = affected.map(|block| block.opened.expires_at).max();
     last.filter(|expires_at| *expires_at > now)
 }
 

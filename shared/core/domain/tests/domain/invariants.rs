@@ -234,6 +234,8 @@ fn the_random_histories_reach_every_kind_of_state() {
         EventName::CallerReported,
         EventName::VoteLapsed,
         EventName::StepQueued,
+        // The tests in `teams` cover this one.
+        EventName::ApproversChanged,
         // The tests in `questions` cover these.
         EventName::QuestionAsked,
         EventName::QuestionAnswered,

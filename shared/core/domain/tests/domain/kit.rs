@@ -21,6 +21,7 @@ use std::collections::BTreeSet;
 pub use actors::{DAY, HOUR, MINUTE, SECOND, actor, at, elapsed_ms, process, workspace};
 pub use commands::{ReportedResult, report_for, reported_failure, resolution_request};
 use contracts::{
+    bundle::Bundle,
     canonical::Digest,
     envelope::Envelope,
     event::{Event, Service},
@@ -233,6 +234,12 @@ impl World {
     pub fn with_policy_verdict(mut self, name: &str, step: &str, verdict: FakeVerdict) -> Self {
         self.verifier.set(policy(name), step, verdict);
         self
+    }
+
+    /// Activates a bundle, under which `step` has this verdict.
+    pub fn under_bundle(mut self, bundle: Bundle, step: &str, verdict: FakeVerdict) -> Self {
+        self.verifier.set(bundle.hash().unwrap(), step, verdict);
+        self.catalogue(|registry| registry.activate_bundle(bundle))
     }
 
     pub fn with_verdict(self, step: &str, verdict: FakeVerdict) -> Self {

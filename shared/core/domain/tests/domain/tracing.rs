@@ -45,7 +45,7 @@ const SYSTEM_TEXT: [&str; 19] = [
 ];
 
 /// Fields that refer to people and show only their identity.
-const PEOPLE: [&str; 2] = ["by", "actor"];
+const PEOPLE: [&str; 4] = ["by", "actor", "added", "removed"];
 
 fn recorded(event: Event) -> RecordedEvent {
     let aggregate = AggregateId::execution(workspace(), execution_id());

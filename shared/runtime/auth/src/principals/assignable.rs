@@ -7,6 +7,7 @@
 use std::{collections::BTreeSet, fmt, path::Path, str::FromStr};
 
 use contracts::{
+    principal::TEAM_GRANT,
     registry::{Grant, OperationName, Role},
     wording::edit_distance,
 };
@@ -70,6 +71,9 @@ impl FromStr for AssignableGrant {
         }
         if let Ok(role) = text.parse() {
             return Err(InvalidGrantName::Role(role));
+        }
+        if text.starts_with(TEAM_GRANT) {
+            return Ok(Self(text.to_owned()));
         }
         if let Some(nearest) = closest_name(text) {
             let given = text.to_owned();

@@ -1,5 +1,5 @@
 //! Counts accesses in bounded memory. Identical accesses share one entry, and accesses beyond a limit are counted in
-//! a `dropped` entry of their source.
+//! a `dropped` entry of their source. Reads of payloads are first summed up by the owner of those payloads.
 
 use std::collections::BTreeMap;
 
@@ -54,6 +54,8 @@ impl Tally {
         let is_kept = self.entries.contains_key(&record.access) || self.has_room(&record.access);
         let access = if is_kept {
             record.access
+        } else if let Some(summed) = self.summed_read(&record.access) {
+            summed
         } else {
             self.dropped(record.access)
         };
@@ -111,6 +113,24 @@ impl Tally {
         }
     }
 
+    /// Returns the entry that counts a read without its execution. If the source has too many such entries, it also omits
+    /// the owner.
+    fn summed_read(&self, access: &Access) -> Option<Access> {
+        if access.kind != AccessKind::PayloadRead {
+            return None;
+        }
+        let mut summed = Access {
+            execution_id: None,
+            schedule_id: None,
+            ..access.clone()
+        };
+        let entries = self.per_source.get(&Selection::source(access));
+        if !self.entries.contains_key(&summed) && entries >= Some(&(2 * PER_SOURCE_MAX)) {
+            summed.owner_id = None;
+        }
+        (self.entries.contains_key(&summed) || self.is_below(&summed, 2)).then_some(summed)
+    }
+
     /// Returns the entry that counts a dropped access. If there are too many such entries, it omits the principal,
     /// and then the workspace.
     fn dropped(&self, access: Access) -> Access {
@@ -128,5 +148,37 @@ impl Tally {
             }
         }
         dropped
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use contracts::ids::ExecutionId;
+    use uuid::Uuid;
+
+    use super::*;
+
+    #[test]
+    fn a_long_list_of_reads_keeps_its_count_and_its_owners() {
+        let mut tally = Tally::default();
+        let at = Timestamp::from_millis(0);
+        for number in 0..5_000_u128 {
+            let access = Access {
+                principal_id: Some("ann".parse().unwrap()),
+                owner_id: Some(format!("user-{}", number % 20).parse().unwrap()),
+                execution_id: Some(ExecutionId::from(Uuid::from_u128(number))),
+                ..Access::of(AccessKind::PayloadRead)
+            };
+            tally.add(AccessRecord {
+                at,
+                last_at: at,
+                count: 1,
+                access,
+            });
+        }
+        let records = tally.into_records();
+        assert_eq!(records.len(), PER_SOURCE_MAX + 20);
+        assert!(records.iter().all(|it| it.access.owner_id.is_some()));
+        assert_eq!(records.iter().map(|it| it.count).sum::<u64>(), 5_000);
     }
 }

@@ -77,6 +77,7 @@ async fn the_histories_contain_every_event_that_has_a_decider() {
         EventName::SkillRejected,
         EventName::PolicyRefused,
         // These have deciders. The simulation or the tests in `batches` replay them.
+        EventName::ApproversChanged,
         EventName::VoteLapsed,
         EventName::ConnectionRequested,
         EventName::StepQueued,

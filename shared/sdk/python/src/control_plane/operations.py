@@ -3131,6 +3131,7 @@ class PendingEdit(TypedDict):
     policies: NotRequired[dict[str, str]]
     # The digest of the project file that contains the edit.
     source: NotRequired[str]
+    teams: NotRequired[dict[str, list[Eligible]]]
     trial: NotRequired[list[str]]
     visible: NotRequired[dict[str, VisibleInput]]
 
@@ -3221,6 +3222,8 @@ class Bundle(TypedDict):
     slackMaxRisk: NotRequired[SlackMaxRisk]
     # Settings for the tasks that policies read as `context.task`.
     tasks: NotRequired[TaskSettings]
+    # The members of each team that `@approvers` can name as `team:<name>`. A waiting step follows their changes.
+    teams: NotRequired[dict[str, list[Eligible]]]
     # Named numeric thresholds that policies can compare values against.
     thresholds: NotRequired[dict[str, int]]
     # The time zone for `context.time` and budgets, such as `Europe/Berlin`. Defaults to UTC.
@@ -3327,6 +3330,14 @@ Deputy = TypedDict("Deputy", {
 })
 
 
+class ApproverList(TypedDict):
+    """The approvers that one policy lists."""
+
+    others: NotRequired[list[Eligible]]
+    # Names from the bundle's `teams`.
+    teams: NotRequired[list[str]]
+
+
 class ApprovalRule(TypedDict):
     """The approvals that a blocked step needs before it can run."""
 
@@ -3334,9 +3345,12 @@ class ApprovalRule(TypedDict):
     deputies: NotRequired[list[Deputy]]
     # Whether an approver may approve their own correction of the step. It never applies to high-risk steps.
     editAndApprove: NotRequired[bool]
-    # The eligible approvers. A voter must match at least one entry. Never empty.
+    # The eligible approvers. A voter must match at least one entry. Empty only if its teams have lost all members.
     eligible: list[Eligible]
     expiresAfterMs: int
+    # The approvers as each deciding policy lists them, if any of them names a team. `eligible` has those who are on
+    # every list, and follows the teams while the step waits.
+    lists: NotRequired[list[ApproverList]]
     # Whether a vote must include the plan's hash.
     planHashRequired: bool
     # The number of distinct approvers required, at least 1. The requester never counts as one.
@@ -3662,8 +3676,8 @@ class PolicySimulateOutput(TypedDict):
     provisional: int
 
 Role = Literal[
-    "viewer", "dashboard", "submitter", "agent", "agent-host", "planner", "worker", "approver", "operator", "auditor",
-    "admin", "user-admin", "workspace-admin"
+    "viewer", "dashboard", "submitter", "agent", "agent-host", "planner", "worker", "approver", "team-approver",
+    "operator", "auditor", "admin", "user-admin", "workspace-admin"
 ]
 
 

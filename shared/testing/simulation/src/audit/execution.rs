@@ -226,6 +226,7 @@ impl Execution {
             }
             Event::ExecutionCommented(_)
             | Event::CallerReported(_)
+            | Event::ApproversChanged(_)
             | Event::StepCompared(_)
             | Event::QuestionAsked(_)
             | Event::QuestionAnswered(_)

@@ -100,6 +100,7 @@ fn run_of(event: &Event) -> Option<RunId> {
         Event::StepProposed(event) => Some(event.run_id),
         Event::StepJudged(event) => Some(event.run_id),
         Event::StepBlocked(event) => Some(event.run_id),
+        Event::ApproversChanged(event) => Some(event.run_id),
         Event::VoteLapsed(event) => Some(event.run_id),
         Event::StepQueued(event) => Some(event.run_id),
         Event::ConnectionRequested(event) => Some(event.run_id),

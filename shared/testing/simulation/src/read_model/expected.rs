@@ -204,6 +204,7 @@ fn is_approval_event(event: &Event) -> bool {
         EventName::ExecutionApproved,
         EventName::ExecutionRejected,
         EventName::StepAnswered,
+        EventName::ApproversChanged,
         EventName::VoteLapsed,
         EventName::CancelRequested,
         EventName::ExecutionStopping,

@@ -144,10 +144,11 @@ pub async fn run(command: Command, global: &GlobalArgs) -> Result<(), Failure> {
             at_least,
         } => {
             let session = global.session("admin")?;
+            let displays_payloads = payloads && !session.screen.is_json();
             let input = GetInput {
                 execution_id: execution,
                 include_payloads: payloads.then_some(true),
-                reveal_secrets: reveal.then_some(true),
+                reveal_secrets: (reveal || displays_payloads).then_some(reveal),
                 include_summaries: None,
                 at_least,
             };

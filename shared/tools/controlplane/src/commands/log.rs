@@ -113,7 +113,7 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
 /// Returns the calls of an execution, the last one first.
 async fn fetch_calls(api: &Api, id: ExecutionId) -> Result<Vec<Call>, Failure> {
     let fetch = async |with_payloads: bool| {
-        let input = json!({ "executionId": id, "includePayloads": with_payloads, "includeSummaries": true });
+        let input = json!({ "executionId": id, "includePayloads": with_payloads, "includeSummaries": true, "revealSecrets": false });
         api.call::<GetOutput>(OperationName::ExecutionGet, &input)
             .await
     };

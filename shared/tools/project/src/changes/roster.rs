@@ -13,10 +13,11 @@ pub(super) fn roster_changes(project: &Project, plan: &Plan, workspace: &Workspa
     let people = &plan.people;
     let current = |id: &PrincipalId| workspace.active(id.as_str()).map(roles_of);
     let describe = |id, roles: &BTreeSet<Role>| {
-        let is_promoted = roles.contains(&Role::Approver)
-            && current(id).is_none_or(|it| !it.contains(&Role::Approver));
-        let consequence = if is_promoted {
+        let before = current(id).unwrap_or_default();
+        let consequence = if can_vote(roles) && !can_vote(&before) {
             ", so they can approve calls"
+        } else if is_narrowed(&before, roles) {
+            ", so they read only the calls that they decide"
         } else {
             ""
         };
@@ -33,9 +34,11 @@ pub(super) fn roster_changes(project: &Project, plan: &Plan, workspace: &Workspa
             let is_suspended = workspace
                 .active(id.as_str())
                 .is_some_and(|it| it.grants.contains(SUSPENDED_GRANT));
+            let is_harmless = (is_suspended && plan.earlier.has_rules_of(&project.file))
+                || current(id).is_some_and(|it| is_narrowed(&it, &account.roles));
             changes.push(Change {
                 text: describe(id, &account.roles),
-                needs_confirmation: !(is_suspended && plan.earlier.has_rules_of(&project.file)),
+                needs_confirmation: !is_harmless,
             });
         }
         if workspace
@@ -50,10 +53,19 @@ pub(super) fn roster_changes(project: &Project, plan: &Plan, workspace: &Workspa
     for (id, roles) in &people.changed_roles {
         changes.push(Change {
             text: describe(id, roles),
-            needs_confirmation: current(id).is_none_or(|it| !roles.is_subset(&it)),
+            needs_confirmation: current(id).is_none_or(|it| Role::common(&it, roles) != *roles),
         });
     }
     let leaving = people.leaving(workspace, &plan.earlier).into_iter();
     changes.extend(leaving.map(|it| Change::confirmed(format!("! {} loses all access", it.id))));
     changes
+}
+
+fn can_vote(roles: &BTreeSet<Role>) -> bool {
+    roles.iter().any(|it| it.can_vote())
+}
+
+/// Returns whether the only change is from `approver` to `team-approver`.
+fn is_narrowed(before: &BTreeSet<Role>, after: &BTreeSet<Role>) -> bool {
+    before - after == [Role::Approver].into() && after - before == [Role::TeamApprover].into()
 }

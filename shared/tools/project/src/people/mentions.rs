@@ -89,7 +89,9 @@ pub(super) fn of(file: &ProjectFile, has_own_roles: impl Fn(&PrincipalId) -> boo
             let approves = usage.approves(has_own_roles(id));
             let member = || Mention::of_user(Section::Team, pointer::join("/teams", team));
             let roles = &mut all.entry(id.clone()).or_insert_with(member).account.roles;
-            roles.extend(approves.then_some(Role::Approver));
+            if approves && !roles.iter().any(|it| it.can_vote()) {
+                roles.insert(Role::TeamApprover);
+            }
         }
     }
     for id in &file.agents {
@@ -107,7 +109,7 @@ pub(super) fn doubtful_teams(
 ) -> Vec<Problem> {
     let only_calls = |id: &PrincipalId| {
         let roles = file.people.get(id).and_then(Option::as_ref);
-        roles.is_some_and(|it| it.iter().all(|it| *it != Role::Approver))
+        roles.is_some_and(|it| it.iter().all(|it| !it.can_vote()))
     };
     let check = |(team, members): (&String, &Vec<PrincipalId>)| {
         let usage @ Usage::Unnamed { may_be_callers } = Usage::of(file, team) else {

@@ -128,7 +128,7 @@ fn a_role_is_withdrawn_before_the_edit_is_confirmed() {
 fn a_user_has_the_role_of_a_team_only_while_in_it() {
     let file = format!("{ASK}\nteams: {{ finance: [dan] }}");
     let own = BTreeSet::from([Role::Submitter]);
-    let joined = BTreeSet::from([Role::Submitter, Role::Approver]);
+    let joined = BTreeSet::from([Role::Submitter, Role::TeamApprover]);
     for source in ["api", "file"] {
         let mut office = Office::new();
         office.add_user("dan", source, &own);
@@ -149,7 +149,7 @@ fn a_user_has_the_role_of_a_team_only_while_in_it() {
     assert!(
         office
             .compile("[]\nteams: { finance: [dan] }")
-            .has_warning("`dan` lacks the role `approver`")
+            .has_warning("`dan` lacks the role `team-approver`")
     );
 }
 
@@ -207,7 +207,7 @@ fn a_misspelled_denial_makes_nobody_an_approver() {
         roles("[{ deny: office, user: temp }]"),
         [Role::Agent].into()
     );
-    assert_eq!(roles("[]"), [Role::Agent, Role::Approver].into());
+    assert_eq!(roles("[]"), [Role::Agent, Role::TeamApprover].into());
 }
 
 #[test]

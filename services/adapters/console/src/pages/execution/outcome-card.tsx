@@ -1,4 +1,4 @@
-import { may } from '../../api/client';
+import { mayReview } from '../../api/client';
 import type { CallSummary, ExecutionRecord } from '../../api/types';
 import { callLink, needsReason, OUTCOME_TONES } from '../../model/call';
 import { hasEnded } from '../../model/history';
@@ -25,7 +25,7 @@ export function OutcomeCard({ record, summary, calls, linked, stepId, refresh }:
   const approvals = record.steps?.filter((one) => one.approval) ?? [];
   // The approval below this card has the reason and the voting controls.
   const showsApproval =
-    call.outcome === 'waiting' && may('execution.read') && approvals.some(({ id }) => id === stepId);
+    call.outcome === 'waiting' && mayReview() && approvals.some(({ id }) => id === stepId);
   return (
     <section class={`verdict verdict-${tone}`} aria-label="Outcome">
       <StatusIcon tone={tone} size={24} />
@@ -59,7 +59,7 @@ export function OutcomeCard({ record, summary, calls, linked, stepId, refresh }:
         {!showsApproval && !hasEnded(record.status) && <Disconnected at={record.callerDisconnectedAt} />}
       </div>
       <ExecutionActions {...{ record, summary, calls, stepId, refresh }} next={call.next?.action}>
-        {approvals.length > 1 && may('execution.read') && (
+        {approvals.length > 1 && mayReview() && (
           <a class="button" href={`/approvals?all=1&execution=${record.executionId}`}>
             Review {approvals.length} requests
           </a>

@@ -56,7 +56,7 @@ async function loadChoices() {
   ]);
   const principals = pages.flatMap(({ items }) => items);
   const teams = principals.flatMap(({ grants }) => grants).filter((grant) => grant.startsWith('team.'));
-  const people = principals.filter(({ roles }) => roles.includes('approver'));
+  const people = principals.filter(({ roles }) => roles.some((role) => role.endsWith('approver')));
   return {
     actions,
     agents: principals.filter(({ type }) => type === 'agent').map(({ id }) => id),

@@ -33,9 +33,10 @@ impl Step {
         let inputs_digest = self.evaluation.as_ref()?.event.inputs_digest;
         self.approval_requests().find(|block| {
             let was_shown = |id| block.policy_ids.contains(id);
+            let approved = &block.opened.approval;
             block.has_quorum()
                 && block.opened.inputs_digest == inputs_digest
-                && block.opened.approval.implies(rule)
+                && (approved.implies(rule) || approved.is_same_but_for_members(rule))
                 && block.tier >= verdict.tier
                 && (verdict.verdict == Verdict::Autonomous
                     || verdict.policy_ids.iter().all(was_shown))

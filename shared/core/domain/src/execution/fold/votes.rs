@@ -10,7 +10,7 @@ use std::{collections::BTreeMap, sync::Arc};
 use compiler::rules::Rules;
 use contracts::{
     events::{
-        executor::{FailureCode, StepBlocked, VoteLapsed},
+        executor::{ApproversChanged, FailureCode, StepBlocked, VoteLapsed},
         intake::{ExecutionApproved, ExecutionRejected, StepAnswered},
         projector::StepCompared,
     },
@@ -56,6 +56,7 @@ pub(super) fn blocked(known: &mut ExecutionState, event: &Arc<StepBlocked>) -> F
             step.block = Some(Block {
                 policy_ids,
                 opened: Arc::clone(event),
+                approvers_as_of: event.catalogue,
                 tier,
                 votes: BTreeMap::new(),
                 comparison: None,
@@ -132,6 +133,27 @@ pub(super) fn approved(
             .votes
             .insert(event.by.acting_principal().clone(), vote);
     }
+    Ok(())
+}
+
+pub(super) fn approvers_changed(
+    known: &mut ExecutionState,
+    event: &ApproversChanged,
+) -> FoldResult {
+    let step = runnable_step(known, event.run_id, &event.step_id)?;
+    if !step.is_waiting_to_start() {
+        return Err("the step is not waiting to start".to_owned());
+    }
+    let earlier = step
+        .batch
+        .iter_mut()
+        .flat_map(|it| &mut it.earlier_approvals);
+    let mut blocks = step.block.iter_mut().chain(earlier);
+    let block = blocks.find(|it| it.opened.block_id == event.block_id);
+    let block = block.ok_or("the step has no such approval request")?;
+    let eligible = &mut Arc::make_mut(&mut block.opened).approval.eligible;
+    *eligible = &(&*eligible - &event.removed) | &event.added;
+    block.approvers_as_of = event.catalogue;
     Ok(())
 }
 

@@ -11,7 +11,10 @@ use contracts::{
 
 #[derive(Debug, Clone, PartialEq)]
 pub struct Block {
+    /// The request, with its current approvers.
     pub opened: Arc<StepBlocked>,
+    /// The catalog sequence that those approvers reflect.
+    pub approvers_as_of: u64,
     /// The risk tier of the verdict that required the approval.
     pub tier: RiskTier,
     /// The policies that determined that verdict.

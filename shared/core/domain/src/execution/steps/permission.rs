@@ -267,11 +267,13 @@ pub(super) fn approval_rule(state: &Step, verdict: &StepVerdict) -> ApprovalRule
             plan_hash_required,
             deputies: [].into(),
             edit_and_approve: false,
+            lists: [].into(),
         },
     }
 }
 
-/// Returns whether an earlier approval is still valid for this rule, tier, inputs and plan.
+/// Returns whether an earlier approval is still valid for this rule, tier, inputs and plan. The votes of those who have
+/// left a team lapse before this is checked.
 fn is_approval_valid(
     block: &Block,
     rule: &ApprovalRule,
@@ -280,7 +282,7 @@ fn is_approval_valid(
     plan_hash: Digest,
 ) -> bool {
     block.has_quorum()
-        && block.opened.approval == *rule
+        && block.opened.approval.is_same_but_for_members(rule)
         && block.tier == tier
         && block.opened.inputs_digest == inputs_digest
         && block.opened.plan_hash == plan_hash

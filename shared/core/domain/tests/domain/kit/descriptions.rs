@@ -48,6 +48,11 @@ pub fn describe(event: &Event) -> String {
             )
         }
         Event::StepQueued(event) => format!("{} queued for {}", event.step_id, event.limit.of),
+        Event::ApproversChanged(event) => {
+            let [added, removed] = [&event.added, &event.removed]
+                .map(|all| all.iter().map(ToString::to_string).collect::<Vec<_>>());
+            format!("{} gains {added:?} and loses {removed:?}", event.step_id)
+        }
         Event::VoteLapsed(event) => {
             format!(
                 "{} loses the vote of {}: {:?}",

@@ -56,6 +56,7 @@ pub fn blocked() -> FakeVerdict {
 pub fn rule(quorum: u32) -> ApprovalRule {
     ApprovalRule {
         edit_and_approve: false,
+        lists: [].into(),
         quorum,
         eligible: [Eligible::Grant("execution.approve".to_owned())].into(),
         expires_after_ms: u64::try_from(HOUR).unwrap(),

@@ -287,6 +287,18 @@ pub fn sample(name: EventName, world: &World) -> Event {
             rules,
         }
         .into(),
+        EventName::ApproversChanged => executor::ApproversChanged {
+            execution_id,
+            run_id,
+            step_id,
+            block_id,
+            added: [].into(),
+            removed: [].into(),
+            changed_at: time,
+            catalogue: 0,
+            rules,
+        }
+        .into(),
         EventName::VoteLapsed => executor::VoteLapsed {
             approver: None,
             execution_id,

@@ -8,47 +8,47 @@
     3.033  e1 is submitted: 201
     3.038  e1 v2: a plan of 9 steps is compiled from the intent's draft
     3.045  e1 v3: plan verdict: Assist, risk Medium
-    3.045  e1 v4: run 1 starts
-    3.045  budget f0466cebe9556b8102d4251749ba5d63ffe5b2889064d758752de9b78a9f3aa3 v1: 1 of 2 slots of shop are taken
-    3.046  e1 v5: `look` starts, attempt 1
+    3.046  e1 v4: run 1 starts
+    3.050  budget f0466cebe9556b8102d4251749ba5d63ffe5b2889064d758752de9b78a9f3aa3 v1: 1 of 2 slots of shop are taken
+    3.050  e1 v5: `look` starts, attempt 1
     3.050  the worker receives `look`, attempt 1
     3.058  the worker performs `look`
     3.066  e1 v6: `look` completes, attempt 1
-    3.066  e1 v7: `each-0` needs a new verdict: InputsKnown
-    3.066  budget 6fe7c9b9fd4bc01cc9d73a2e89846e68b2e0407bfaa3c76a349cb1bc8a98d537 v1: 1 of 1 slots of shop/note are taken
-    3.068  e1 v8: `thank` starts, attempt 1
-    3.070  the worker receives `thank`, attempt 1
-    3.070  e1 v9: `each-1` is skipped: its condition is false: item != 'two'
-    3.072  e1 v10: `report` is skipped: its condition is false: steps.look.output.paid.minor > 5000
-    3.075  e1 v11: `each-0` is evaluated: Assist
-    3.084  e1 v12: `each-0` waits for approval
-    3.084  e1 v13: `follow` is skipped: required step `report` was skipped
-    3.144  budget f0466cebe9556b8102d4251749ba5d63ffe5b2889064d758752de9b78a9f3aa3 v2: 0 of 2 slots of shop are taken
+    3.068  e1 v7: `each-0` needs a new verdict: InputsKnown
+    3.070  budget 6fe7c9b9fd4bc01cc9d73a2e89846e68b2e0407bfaa3c76a349cb1bc8a98d537 v1: 1 of 1 slots of shop/note are taken
+    3.074  e1 v8: `thank` starts, attempt 1
+    3.077  e1 v9: `each-0` is evaluated: Assist
+    3.078  the worker receives `thank`, attempt 1
+    3.082  e1 v10: `each-0` waits for approval
+    3.082  e1 v11: `each-1` is skipped: its condition is false: item != 'two'
+    3.139  e1 v12: `report` is skipped: its condition is false: steps.look.output.paid.minor > 5000
+    3.142  e1 v13: `follow` is skipped: required step `report` was skipped
+    3.143  budget f0466cebe9556b8102d4251749ba5d63ffe5b2889064d758752de9b78a9f3aa3 v2: 0 of 2 slots of shop are taken
     5.514  e15 v1: ada submits: later for e15
     5.524  e15 v2: a plan of 3 steps is compiled from the intent's draft
     5.550  e15 is submitted: 201
     5.563  e15 v3: plan verdict: Autonomous, risk Low
+    5.563  e15 v4: run 1 starts
+    5.563  executor-2 will pause for 0.200 s before its next append
     5.578  executor-2 will crash after its next change to slots
-    5.593  e15 v4: run 1 starts
-    5.593  executor-2 will pause for 0.200 s before its next append
-    5.698  e16 v1: ada submits: pair for e16
-    5.698  e16 is submitted: 201
-    5.702  e16 v2: a plan of 3 steps is compiled from the intent's draft
-    5.712  e16 v3: plan verdict: Autonomous, risk Low
-    5.793  budget f0466cebe9556b8102d4251749ba5d63ffe5b2889064d758752de9b78a9f3aa3 v3: 1 of 2 slots of shop are taken
-    5.793  executor-2 crashes after its next change to slots
-    5.794  e17 v1: ada submits: later for e17
-    5.794  e17 v2: a plan of 3 steps is compiled from the intent's draft
-    5.797  e17 is submitted: 201
-    5.798  e17 v3: plan verdict: Autonomous, risk Low
-    5.807  e17 v4: run 1 starts
-    5.864  budget f0466cebe9556b8102d4251749ba5d63ffe5b2889064d758752de9b78a9f3aa3 v4: 2 of 2 slots of shop are taken
-    5.864  e17 v5: `look` starts, attempt 1
-    5.865  the worker receives `look`, attempt 1
-    5.879  executor-1 will pause for 20.000 s before its next append
+    5.668  e16 v1: ada submits: pair for e16
+    5.668  e16 is submitted: 201
+    5.672  e16 v2: a plan of 3 steps is compiled from the intent's draft
+    5.682  e16 v3: plan verdict: Autonomous, risk Low
+    5.764  e17 v1: ada submits: later for e17
+    5.764  e17 v2: a plan of 3 steps is compiled from the intent's draft
+    5.767  e17 is submitted: 201
+    5.768  budget f0466cebe9556b8102d4251749ba5d63ffe5b2889064d758752de9b78a9f3aa3 v3: 1 of 2 slots of shop are taken
+    5.768  executor-2 crashes after its next change to slots
+    5.768  e17 v3: plan verdict: Autonomous, risk Low
+    5.777  e17 v4: run 1 starts
+    5.834  budget f0466cebe9556b8102d4251749ba5d63ffe5b2889064d758752de9b78a9f3aa3 v4: 2 of 2 slots of shop are taken
+    5.834  e17 v5: `look` starts, attempt 1
+    5.835  the worker receives `look`, attempt 1
+    5.849  executor-1 will pause for 20.000 s before its next append
     6.781  e1 v14: heidi approves `each-0`
     6.808  heidi calls execution.approve on e1: 200
-    7.536  the worker performs `look`
+    7.506  the worker performs `look`
     9.219  the broker redelivers unacknowledged messages to any process
     9.224  e16 v4: run 1 starts
     9.224  e17 v6: `look` is taken over, attempt 2
@@ -73,74 +73,75 @@
   273.595  budget f0466cebe9556b8102d4251749ba5d63ffe5b2889064d758752de9b78a9f3aa3 v7: 2 of 2 slots of shop are taken
   273.597  policy active v6: the policy is activated
   273.597  root calls policy.activate: 200
-  273.611  e16 v7: `b` starts, attempt 1
-  273.611  the worker receives `b`, attempt 1
-  273.629  budget f0466cebe9556b8102d4251749ba5d63ffe5b2889064d758752de9b78a9f3aa3 v8: 1 of 2 slots of shop are taken
-  273.690  budget f0466cebe9556b8102d4251749ba5d63ffe5b2889064d758752de9b78a9f3aa3 v9: 2 of 2 slots of shop are taken
-  273.718  budget 6fe7c9b9fd4bc01cc9d73a2e89846e68b2e0407bfaa3c76a349cb1bc8a98d537 v2: 1 of 1 slots of shop/note are taken
-  273.800  budget f0466cebe9556b8102d4251749ba5d63ffe5b2889064d758752de9b78a9f3aa3 v10: 2 of 2 slots of shop are taken
+  273.614  budget f0466cebe9556b8102d4251749ba5d63ffe5b2889064d758752de9b78a9f3aa3 v8: 2 of 2 slots of shop are taken
+  273.628  e16 v7: `b` starts, attempt 1
+  273.629  the worker receives `b`, attempt 1
+  273.699  budget 6fe7c9b9fd4bc01cc9d73a2e89846e68b2e0407bfaa3c76a349cb1bc8a98d537 v2: 1 of 1 slots of shop/note are taken
+  273.699  budget f0466cebe9556b8102d4251749ba5d63ffe5b2889064d758752de9b78a9f3aa3 v9: 2 of 2 slots of shop are taken
+  273.699  e1 v17: `each-0` starts, attempt 1
+  273.701  the worker receives `each-0`, attempt 1
+  273.705  the worker performs `each-0`
+  273.730  e1 v18: `each-0` completes, attempt 1
   273.807  the faults stop
-  274.054  e1 v17: `each-0` starts, attempt 1
-  274.054  the worker receives `each-0`, attempt 1
-  274.054  e1 v18: `thank` needs a new verdict: PolicyChanged
-  274.054  e1 v19: `thank` is evaluated: Autonomous
-  274.054  e1 v20: `thank` starts, attempt 2
-  274.054  the worker receives `thank`, attempt 2
-  274.058  the worker performs `each-0`
-  274.062  e1 v21: `each-0` completes, attempt 1
-  274.062  e1 v22: `each-2` needs a new verdict: InputsKnown
-  274.062  budget f0466cebe9556b8102d4251749ba5d63ffe5b2889064d758752de9b78a9f3aa3 v11: 1 of 256 slots of shop are taken
-  274.062  e1 v23: `each-2` is evaluated: Assist
-  274.062  e1 v24: `each-2` waits for approval
-  274.069  the worker performs `thank`
-  274.085  e1 v25: `thank` completes, attempt 2
-  274.085  e1 v26: `sum` needs a new verdict: InputsKnown
-  274.085  e1 v27: `sum` is evaluated: Autonomous
-  274.085  e1 v28: `sum` starts, attempt 1
-  274.085  the worker receives `sum`, attempt 1
-  274.096  the worker performs `sum`
-  274.108  e1 v29: `sum` completes, attempt 1
-  274.207  e1 v30: grace approves `each-2`
+  273.984  e1 v19: `each-2` needs a new verdict: InputsKnown
+  273.984  e1 v20: `thank` is queued for shop/note
+  273.984  budget f0466cebe9556b8102d4251749ba5d63ffe5b2889064d758752de9b78a9f3aa3 v10: 1 of 2 slots of shop are taken
+  273.984  e1 v21: `each-2` is evaluated: Assist
+  273.984  e1 v22: `each-2` waits for approval
+  273.984  e1 v23: `thank` needs a new verdict: PolicyChanged
+  273.984  e1 v24: `thank` is evaluated: Autonomous
+  273.984  e1 v25: `thank` starts, attempt 2
+  273.984  the worker receives `thank`, attempt 2
+  273.999  the worker performs `thank`
+  274.015  e1 v26: `thank` completes, attempt 2
+  274.015  e1 v27: `sum` needs a new verdict: InputsKnown
+  274.015  e1 v28: `sum` is evaluated: Autonomous
+  274.015  e1 v29: `sum` starts, attempt 1
+  274.015  the worker receives `sum`, attempt 1
+  274.026  the worker performs `sum`
+  274.038  e1 v30: `sum` completes, attempt 1
+  274.207  e1 v31: grace approves `each-2`
   274.207  grace calls execution.approve on e1: 200
-  274.207  e1 v31: `each-2` starts, attempt 1
+  274.207  e1 v32: `each-2` starts, attempt 1
   274.207  the worker receives `each-2`, attempt 1
-  274.815  the worker performs `b`
+  274.833  the worker performs `b`
   274.934  the worker performs `each-2`
-  275.661  e1 v32: `each-2` completes, attempt 1
-  275.661  e1 v33: `last` needs a new verdict: PolicyChanged
-  275.661  e1 v34: `last` is evaluated: Autonomous
-  275.661  e1 v35: `last` starts, attempt 1
+  275.661  e1 v33: `each-2` completes, attempt 1
+  275.661  e1 v34: `last` needs a new verdict: PolicyChanged
+  275.661  e1 v35: `last` is evaluated: Autonomous
+  275.661  e1 v36: `last` starts, attempt 1
   275.661  the worker receives `last`, attempt 1
   275.675  the worker performs `last`
-  275.690  e1 v36: `last` completes, attempt 1
-  275.690  e1 v37: the execution completes
-  276.019  e16 v8: `b` completes, attempt 1
-  276.019  e16 v9: `a` needs a new verdict: PolicyChanged
-  276.019  e16 v10: `a` is evaluated: Autonomous
-  276.019  budget f0466cebe9556b8102d4251749ba5d63ffe5b2889064d758752de9b78a9f3aa3 v12: 0 of 256 slots of shop are taken
-  276.019  e16 v11: `a` starts, attempt 1
-  276.019  the worker receives `a`, attempt 1
-  276.028  the worker performs `a`
-  276.038  e16 v12: `a` completes, attempt 1
-  276.038  e16 v13: `c` needs a new verdict: PolicyChanged
-  276.038  e16 v14: `c` is evaluated: Autonomous
-  276.038  e16 v15: `c` starts, attempt 1
-  276.038  the worker receives `c`, attempt 1
-  276.057  the worker performs `c`
-  276.076  e16 v16: `c` completes, attempt 1
-  276.076  e16 v17: the execution completes
-  288.545  budget 6fe7c9b9fd4bc01cc9d73a2e89846e68b2e0407bfaa3c76a349cb1bc8a98d537 v3: 4 of 256 slots of shop/note are taken
+  275.690  e1 v37: `last` completes, attempt 1
+  275.690  e1 v38: the execution completes
+  276.037  e16 v8: `b` completes, attempt 1
+  276.037  e16 v9: `a` needs a new verdict: PolicyChanged
+  276.037  e16 v10: `a` is evaluated: Autonomous
+  276.037  budget f0466cebe9556b8102d4251749ba5d63ffe5b2889064d758752de9b78a9f3aa3 v11: 0 of 256 slots of shop are taken
+  276.037  e16 v11: `a` starts, attempt 1
+  276.037  the worker receives `a`, attempt 1
+  276.046  the worker performs `a`
+  276.056  e16 v12: `a` completes, attempt 1
+  276.056  e16 v13: `c` needs a new verdict: PolicyChanged
+  276.056  e16 v14: `c` is evaluated: Autonomous
+  276.056  e16 v15: `c` starts, attempt 1
+  276.056  the worker receives `c`, attempt 1
+  276.075  the worker performs `c`
+  276.094  e16 v16: `c` completes, attempt 1
+  276.094  e16 v17: the execution completes
+  288.545  budget 6fe7c9b9fd4bc01cc9d73a2e89846e68b2e0407bfaa3c76a349cb1bc8a98d537 v3: 5 of 256 slots of shop/note are taken
   288.545  e15 v8: `later` needs a new verdict: PolicyChanged
   288.545  e17 v11: `later` needs a new verdict: PolicyChanged
-  288.545  budget 6fe7c9b9fd4bc01cc9d73a2e89846e68b2e0407bfaa3c76a349cb1bc8a98d537 v4: 3 of 256 slots of shop/note are taken
   288.545  e15 v9: `later` is evaluated: Autonomous
+  288.545  budget 6fe7c9b9fd4bc01cc9d73a2e89846e68b2e0407bfaa3c76a349cb1bc8a98d537 v4: 4 of 256 slots of shop/note are taken
   288.545  e17 v12: `later` is evaluated: Autonomous
-  288.545  budget 6fe7c9b9fd4bc01cc9d73a2e89846e68b2e0407bfaa3c76a349cb1bc8a98d537 v5: 2 of 256 slots of shop/note are taken
+  288.545  budget 6fe7c9b9fd4bc01cc9d73a2e89846e68b2e0407bfaa3c76a349cb1bc8a98d537 v5: 3 of 256 slots of shop/note are taken
   288.545  e15 v10: `later` starts, attempt 1
-  288.545  budget 6fe7c9b9fd4bc01cc9d73a2e89846e68b2e0407bfaa3c76a349cb1bc8a98d537 v6: 1 of 256 slots of shop/note are taken
   288.545  the worker receives `later`, attempt 1
-  288.545  e17 v13: `later` starts, attempt 1
   288.545  e15 v11: `later` will complete asynchronously
+  288.545  budget 6fe7c9b9fd4bc01cc9d73a2e89846e68b2e0407bfaa3c76a349cb1bc8a98d537 v6: 2 of 256 slots of shop/note are taken
+  288.545  budget 6fe7c9b9fd4bc01cc9d73a2e89846e68b2e0407bfaa3c76a349cb1bc8a98d537 v7: 1 of 256 slots of shop/note are taken
+  288.545  e17 v13: `later` starts, attempt 1
   288.545  the worker receives `later`, attempt 1
   288.545  the worker performs `later`
   288.545  e17 v14: `later` is reported as completed

@@ -30,28 +30,28 @@
    13.742  policy active v4: the policy is activated
    13.742  root calls policy.activate: 200
    14.480  the broker redelivers unacknowledged messages to any process
-   14.524  e1 v4: run 1 starts
-   14.524  e3 v5: run 1 starts
-   14.524  e2 v9: `note` needs a new verdict: PolicyChanged
-   14.524  root calls execution.start on e3: 200
-   14.524  e3 v6: `change` needs a new verdict: PolicyChanged
-   14.524  e3 v7: `look` needs a new verdict: PolicyChanged
-   14.526  e1 v5: `look` needs a new verdict: PolicyChanged
-   14.528  e3 v8: `change` is evaluated: Assist
-   14.528  e2 v10: `note` is evaluated: Autonomous
-   14.528  e2 v11: `note` starts, attempt 1
-   14.530  the worker receives `note`, attempt 1
-   14.532  the worker performs `note`
-   14.532  e3 v9: `look` is evaluated: Autonomous
-   14.532  e1 v6: `look` is evaluated: Assist
-   14.535  e1 v7: `look` waits for approval
-   14.536  e2 v12: `note` completes, attempt 1
-   14.566  e2 v13: the execution completes
-   14.762  e3 v10: `change` waits for approval
-   14.762  e3 v11: `look` starts, attempt 1
-   14.762  executor-2 crashes after its next dispatch
-   14.762  the worker receives `look`, attempt 1
-   14.764  the worker performs `look`
+   14.520  e1 v4: run 1 starts
+   14.520  e3 v5: run 1 starts
+   14.520  root calls execution.start on e3: 200
+   14.520  e3 v6: `change` needs a new verdict: PolicyChanged
+   14.520  e3 v7: `look` needs a new verdict: PolicyChanged
+   14.522  e2 v9: `note` needs a new verdict: PolicyChanged
+   14.524  e1 v5: `look` needs a new verdict: PolicyChanged
+   14.531  e3 v8: `change` is evaluated: Assist
+   14.531  e1 v6: `look` is evaluated: Assist
+   14.531  e1 v7: `look` waits for approval
+   14.531  e3 v9: `look` is evaluated: Autonomous
+   14.534  e2 v10: `note` is evaluated: Autonomous
+   14.589  e2 v11: `note` starts, attempt 1
+   14.617  the worker receives `note`, attempt 1
+   14.619  the worker performs `note`
+   14.621  e2 v12: `note` completes, attempt 1
+   14.624  e2 v13: the execution completes
+   14.722  e3 v10: `change` waits for approval
+   14.722  e3 v11: `look` starts, attempt 1
+   14.722  executor-2 crashes after its next dispatch
+   14.722  the worker receives `look`, attempt 1
+   14.724  the worker performs `look`
    16.480  the faults stop
    16.880  e3 v12: grace approves `change`
    16.880  grace calls execution.approve on e3: 200

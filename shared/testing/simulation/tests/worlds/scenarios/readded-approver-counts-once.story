@@ -15,30 +15,30 @@
     2.188  e14 is submitted: 201
     2.192  e14 v2: a plan of 4 steps is compiled from the intent's draft
     2.192  e14 v3: plan verdict: Autonomous, risk Low
-    2.195  e14 v4: run 1 starts
-    2.215  e14 v5: `long` starts, attempt 1
-    2.218  e14 v6: `short` starts, attempt 1
+    2.198  e14 v4: run 1 starts
+    2.200  e14 v5: `long` starts, attempt 1
+    2.200  e14 v6: `short` starts, attempt 1
     2.245  kit calls plan.verify on e14: PLAN_NOT_FOUND
     2.799  e14 v7: kit cancels the execution
+    2.799  e14 v8: `long` fails, attempt 1, with CANCELLED: not performed, will not be retried
+    2.799  e14 v9: `short` fails, attempt 1, with CANCELLED: not performed, will not be retried
+    2.799  e14 v10: the execution fails: CANCELLED
     2.801  kit calls execution.cancel on e14: 200
-    2.802  e14 v8: `long` fails, attempt 1, with CANCELLED: not performed, will not be retried
-    2.803  e14 v9: `short` fails, attempt 1, with CANCELLED: not performed, will not be retried
-    2.805  e14 v10: the execution fails: CANCELLED
     2.829  kit calls execution.signal on e14: EXECUTION_ENDED
     2.900  e13 v1: ada submits: erase for e13
     2.900  e13 is submitted: 201
     2.905  e13 v2: a plan of 2 steps is compiled from the intent's draft
     2.907  e13 v3: plan verdict: Assist, risk High
     2.907  e13 v4: run 1 starts
-    2.907  e13 v5: `erase` waits for 2 approvals
-    3.559  e13 v6: ivy approves `erase`
-    3.559  ivy calls execution.approve on e13: 200
-    3.809  principal ivy v2: ivy is revoked
-    3.809  root calls principal.revoke: 200
-    3.826  principal ivy v3: ivy is added
-    3.826  root calls principal.add: 200
-    3.838  e13 v7: ivy approves `erase`
-    3.841  ivy calls execution.approve on e13: 200
+    2.909  e13 v5: `erase` waits for 2 approvals
+    3.561  e13 v6: ivy approves `erase`
+    3.561  ivy calls execution.approve on e13: 200
+    3.811  principal ivy v2: ivy is revoked
+    3.811  root calls principal.revoke: 200
+    3.828  principal ivy v3: ivy is added
+    3.828  root calls principal.add: 200
+    3.840  e13 v7: ivy approves `erase`
+    3.843  ivy calls execution.approve on e13: 200
    10.997  e1 v1: ada submits: later for e1
    10.997  e1 is submitted: 201
    10.997  e1 v2: a plan of 3 steps is compiled from the intent's draft

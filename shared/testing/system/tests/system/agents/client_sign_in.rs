@@ -274,8 +274,17 @@ async fn reuse_and_revocation_end_a_sign_in(world: &World, client: &Client, user
     let (second, concurrent) = tokio::join!(client.refresh(&first), client.refresh(&first));
     assert_eq!(client.list_tools(&concurrent).await.status(), 200);
     let third = client.refresh(&second).await;
+    // Another window of the client still has the first token.
+    let other_window = client.refresh(&first).await;
+    for tokens in [&third, &other_window] {
+        assert_eq!(client.list_tools(tokens).await.status(), 200);
+    }
+    let mut latest = third;
+    for _ in 0..32 {
+        latest = client.refresh(&latest).await;
+    }
     assert_eq!(client.refresh(&first).await["error"], "invalid_grant");
-    assert_challenge(&client.list_tools(&third).await, "revoked");
+    assert_challenge(&client.list_tools(&latest).await, "revoked");
 
     let tokens = client.sign_in(user).await;
     let listed = body(client.get("/oauth/clients").bearer_auth(user)).await;

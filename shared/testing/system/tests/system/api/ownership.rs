@@ -168,6 +168,8 @@ async fn an_agent_reaches_only_its_own_work() {
             Op::TaskGet,
             Op::TaskList,
             Op::TaskClose,
+            Op::ApprovalList,
+            Op::TaskApprovalList,
         ]
         .contains(it)
     });

@@ -37,7 +37,7 @@ async fn a_user_from_the_command_line_votes_while_in_a_team() {
         "teams: { buyers: [dan] }\nrules: [{ ask: shop/order, approvers: buyers }]",
     )
     .await;
-    has_roles(json!(["submitter", "approver"])).await;
+    has_roles(json!(["submitter", "team-approver"])).await;
     let waiting = call(&world, "order", "a").await;
     as_user(
         &world,

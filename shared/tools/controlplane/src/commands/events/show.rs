@@ -6,6 +6,7 @@ use audit::{
     event_json::{describe_unreadable, to_cloud_event},
     recording::Recording,
     remote::{ApiLog, Filter, is_api_only},
+    secrets::LogSecrets,
 };
 use client::{failure::Failure, feed::CloudEvent};
 use contracts::{
@@ -55,6 +56,9 @@ pub struct Args {
     /// Include each event's full payload
     #[arg(long)]
     payloads: bool,
+    /// Show secrets and the results of personal accounts, as `--json` does
+    #[arg(long)]
+    reveal: bool,
 }
 
 /// A single event, identified by ID or position.
@@ -75,11 +79,17 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
     let screen = global.screen();
     let mut shown = 0_u64;
     let mut modified = 0_u64;
+    let mut secrets = args.is_masked(screen).then(LogSecrets::default);
     let mut show = |message: &Message| {
+        if let Some((secrets, recorded)) =
+            secrets.as_mut().zip(message.entry.recorded.as_ref().ok())
+        {
+            secrets.apply(recorded);
+        }
         modified += u64::from(message.is_modified);
         if args.matches_entry(&message.entry) {
             shown += 1;
-            args.show(screen, message);
+            args.show(screen, message, secrets.as_ref());
         }
         !is_closed()
     };
@@ -111,6 +121,10 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
 }
 
 impl Args {
+    fn is_masked(&self, screen: Screen) -> bool {
+        !self.reveal && !screen.is_json()
+    }
+
     async fn open(&self, global: &GlobalArgs) -> Result<Source, Failure> {
         if let Some(file) = &self.from {
             return Ok(Source::Recording(Recording::open(file).await?));
@@ -124,10 +138,12 @@ impl Args {
         let types = EventName::ALL
             .into_iter()
             .filter(|name| self.matches_type(*name));
+        // Earlier events of other types determine what is a secret.
+        let needs_all = self.payloads && self.is_masked(global.screen());
         let filter = Filter {
             execution: self.execution,
-            types: (!self.types.is_empty()).then(|| types.collect()),
-            since: self.since,
+            types: (!self.types.is_empty() && !needs_all).then(|| types.collect()),
+            since: self.since.filter(|_since| !needs_all),
             until: self.until,
             includes_omitted: false,
         };
@@ -143,7 +159,7 @@ impl Args {
     ) -> Result<(), Failure> {
         let ends = export::last_sequences(journal).await.map_err(read_error)?;
         for (stream, end) in ends {
-            if !self.may_match_stream(stream, journal) {
+            if stream != StreamId::Catalogue && !self.may_match_stream(stream, journal) {
                 continue;
             }
             let reader = StreamReader::open(journal, stream, end).await;
@@ -225,7 +241,7 @@ impl Args {
             })
     }
 
-    fn show(&self, screen: Screen, message: &Message) {
+    fn show(&self, screen: Screen, message: &Message, secrets: Option<&LogSecrets>) {
         let Message {
             entry,
             is_modified: is_changed,
@@ -254,6 +270,7 @@ impl Args {
         let Ok(recorded) = &entry.recorded else {
             return;
         };
+        let is_masked = secrets.is_some_and(|it| it.mask(recorded, &mut event));
         if *is_changed && let Some(fields) = event.as_object_mut() {
             fields.insert("changed".to_owned(), json!(true));
         }
@@ -277,6 +294,10 @@ impl Args {
             {
                 text.push('\n');
                 text.push_str(&pretty_json(data, "  "));
+                if is_masked {
+                    text.push_str("\n  ");
+                    text.push_str(&screen.faint(crate::output::REVEAL_HINT));
+                }
             }
             text
         });

@@ -82,7 +82,7 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
         wait_for_principals().await;
     }
     let has_role = |role: Role| roles.contains(role.as_str());
-    if has_role(Role::AgentHost) && has_role(Role::Approver) {
+    if has_role(Role::AgentHost) && (has_role(Role::Approver) || has_role(Role::TeamApprover)) {
         let text = "a coding agent's hook that holds this token can now approve: add a separate user for approvals";
         global.screen().with_notes_to_stderr().note("warning", text);
     }

@@ -207,6 +207,10 @@ fn restrict_settings(bundle: &mut Bundle, latest: &Bundle) {
     {
         bundle.slack_max_risk = latest.slack_max_risk;
     }
+    for (team, members) in &latest.teams {
+        let remaining = members & bundle.teams.get(team).unwrap_or(members);
+        bundle.teams.insert(team.clone(), remaining);
+    }
     bundle.places.clone_from(&latest.places);
     restrict_trust(&mut bundle.trust, &latest.trust);
 }

@@ -71,6 +71,7 @@ operations! {
         }
     ApprovalList = "controlPlane.approval.list", approval::ListInput => approval::ListOutput,
         query(Grant::ExecutionRead) {
+            own_grant: Some(Grant::ExecutionApprove),
             route: Some("/v1/approvals"),
             section: Section::Extension,
             output_pii: &[

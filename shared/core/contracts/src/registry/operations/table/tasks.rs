@@ -20,6 +20,7 @@ use crate::{
 operations! {
     TaskApprovalList = "controlPlane.task.approval.list", task::ApprovalListInput => task::ApprovalListOutput,
         query(Grant::ExecutionRead) {
+            own_grant: Some(Grant::ExecutionApprove),
             section: Section::Extension,
             errors: &[Code::PositionNotReached],
             example: || json!({ "limit": 20 }),

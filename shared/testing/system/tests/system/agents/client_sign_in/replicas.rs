@@ -60,7 +60,11 @@ async fn any_gateway_continues_a_sign_in() {
 
     process.kill9().await;
     assert_eq!(first.list_tools(&other).await.status(), 200);
-    let latest = first.refresh(&other).await;
+    // The first token stays valid until 32 others have been replaced.
+    let mut latest = other;
+    for _ in 0..32 {
+        latest = first.refresh(&latest).await;
+    }
     let (_process, third) = replica(&world, &first).await;
     assert_eq!(third.list_tools(&latest).await.status(), 200);
     assert_eq!(third.refresh(&tokens).await["error"], "invalid_grant");

@@ -1,0 +1,165 @@
+#!/usr/bin/env python3
+"""Checks a team in which someone joins, moves to another team and leaves, while calls wait for it.
+
+Exit code 0: the check passed; 1: it failed.
+"""
+
+import json
+import subprocess
+import sys
+import tempfile
+import threading
+import time
+from collections.abc import Callable
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from pathlib import Path
+from typing import Any, ClassVar
+
+from harness import expect, run_parts
+from tools import WITHIN_S, Check, options
+
+RULES = [
+    {"ask": "desk/refund", "approvers": ["finance"], "quorum": 2},
+    {"ask": "desk/sign", "approvers": ["legal"]},
+]
+
+
+class Desk(BaseHTTPRequestHandler):
+    received: ClassVar[list[str]] = []
+
+    def do_POST(self) -> None:
+        self.received.append(self.path)
+        self.send_response_only(204)
+        self.end_headers()
+
+
+def api_document() -> str:
+    number = {"name": "number", "in": "path", "required": True, "schema": {"type": "integer"}}
+    paths: dict[str, Any] = {
+        f"/{it}/{{number}}": {"post": {"operationId": it, "parameters": [number], "responses": {"204": {}}}}
+        for it in ("refund", "sign")
+    }
+    return json.dumps({"openapi": "3.0.3", "info": {"title": "Desk", "version": "1"}, "paths": paths})
+
+
+class Story(Check):
+    def write(self, **teams: list[str]) -> None:
+        project = {"tools": {"desk": self.tool}, "rules": RULES, "teams": teams, "agents": ["bot"]}
+        (self.root / "next.yaml").write_text(json.dumps(project))
+        (self.root / "next.yaml").replace(self.root / "controlplane.yaml")
+
+    def start(self) -> None:
+        super().start()
+        del self.env["CONTROL_PLANE_URL"], self.env["CONTROL_PLANE_TOKEN"]
+
+    def until(self, condition: Callable[[], Any], what: str) -> Any:
+        deadline = time.monotonic() + WITHIN_S
+        while not (found := condition()):
+            expect(time.monotonic() < deadline, what, (self.root / "up.log").read_text())
+            time.sleep(0.1)
+        return found
+
+    def ask(self, operation: str, person: str = "admin", **fields: Any) -> Any:
+        return self.command("--as", person, "ask", operation, json.dumps(fields))
+
+    def succeeds(self, person: str, *words: str) -> bool:
+        command = ["controlplane", "--as", person, *words]
+        done = subprocess.run(command, cwd=self.root, env=self.env, capture_output=True, timeout=WITHIN_S, check=False)
+        return done.returncode == 0
+
+    def confirm(self) -> None:
+        def requests() -> Any:
+            return self.ask("execution.list", channelKey="project", status="blocked")["items"]
+
+        [request] = self.until(requests, "the edit needs no confirmation")
+        self.run("controlplane", "approve", request["executionId"], "--yes")
+        self.until(lambda: self.command("status")["project"]["state"] == "applied", "the edit is not applied")
+
+    def submit(self, tool: str, number: int) -> str:
+        draft = {"steps": [{"id": "call", "uses": f"desk/{tool}", "with": {"number": number}}]}
+        submitted = self.command("--as", "bot", "intent", "submit", tool, "--draft", json.dumps(draft))
+        self.reach(submitted["executionId"], "blocked")
+        return str(submitted["executionId"])
+
+    def record(self, execution: str) -> Any:
+        return self.ask("execution.get", executionId=execution)["execution"]
+
+    def reach(self, execution: str, status: str) -> None:
+        self.until(lambda: self.record(execution)["status"] == status, f"the call is not {status}")
+
+    def approve(self, person: str, execution: str) -> None:
+        self.run("controlplane", "--as", person, "approve", execution, "--yes")
+
+    def inbox(self, person: str) -> set[str]:
+        return {it["executionId"] for it in self.ask("approval.list", person)["items"]}
+
+    def set_up(self) -> None:
+        server = ThreadingHTTPServer(("127.0.0.1", 0), Desk)
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+        (self.root / "desk.json").write_text(api_document())
+        self.tool = {"openapi": "desk.json", "url": f"http://127.0.0.1:{server.server_port}"}
+        self.write(finance=["ann", "bob"], legal=["gus"])
+        self.start()
+        self.refunds = [self.submit("refund", number) for number in range(3)]
+        self.contract = self.submit("sign", 0)
+        self.approve("ann", self.refunds[0])
+        self.approve("bob", self.refunds[1])
+        self.until(lambda: self.inbox("gus") == {self.contract}, "another team's calls are in the inbox")
+        expect(not self.succeeds("gus", "execution", "get", self.refunds[0]), "another team reads the call")
+
+    def join(self) -> None:
+        self.write(finance=["ann", "bob", "ida"], legal=["gus"])
+        self.confirm()
+        self.until(lambda: self.inbox("ida") == set(self.refunds), "the new member lacks the waiting calls")
+        self.approve("ida", self.refunds[0])
+        self.reach(self.refunds[0], "completed")
+
+    def move(self) -> None:
+        self.write(finance=["ann", "ida"], legal=["gus", "bob"])
+        self.until(lambda: not self.inbox("bob"), "the removal waits for the confirmation")
+        expect(not self.succeeds("bob", "reject", self.refunds[2], "--reason", "No", "--yes"), "he can still reject")
+        expect(not self.succeeds("bob", "approve", self.contract, "--yes"), "he joined without a confirmation")
+        self.confirm()
+        self.until(lambda: self.inbox("bob") == {self.contract}, "he lacks the calls of his new team")
+        expect(not self.succeeds("bob", "execution", "get", self.refunds[2]), "he reads his former team's call")
+        self.approve("ann", self.refunds[1])
+        expect(self.record(self.refunds[1])["status"] == "blocked", "his earlier vote still counts")
+        self.approve("ida", self.refunds[1])
+        self.reach(self.refunds[1], "completed")
+
+    def leave(self) -> None:
+        self.processes.forget(self.up)
+        self.start()
+        self.run("controlplane", "--as", "admin", "user", "revoke", "ida")
+        incidents = self.until(lambda: self.ask("incident.list", code="NO_APPROVER")["items"], "nothing is reported")
+        expect(self.refunds[2] in json.dumps(incidents), "the incident names no call", str(incidents))
+        self.write(finance=["ann", "gus"], legal=["bob"])
+        self.confirm()
+        for person in ("ann", "gus"):
+            self.approve(person, self.refunds[2])
+        self.approve("bob", self.contract)
+        for execution in (self.refunds[2], self.contract):
+            self.reach(execution, "completed")
+        expected = ["/refund/0", "/refund/1", "/refund/2", "/sign/0"]
+        expect(sorted(Desk.received) == expected, "a call did not run exactly once", str(Desk.received))
+
+    def replay(self) -> None:
+        self.run("controlplane", "replay", "--all")
+
+
+def main() -> int:
+    binaries = options(__doc__).parse_args().binaries.resolve()
+    with tempfile.TemporaryDirectory(prefix="teams-") as root:
+        story = Story(binaries, Path(root).resolve())
+        parts = [
+            ("each team sees only the calls that wait for it", story.set_up),
+            ("a new member votes on a waiting call", story.join),
+            ("a member who moves loses his vote at once, and decides for his new team", story.move),
+            ("a call that has lost its approvers is reported, and runs with new ones", story.leave),
+            ("the log replays", story.replay),
+        ]
+        return 0 if run_parts(parts, story.processes) else 1
+
+
+if __name__ == "__main__":
+    sys.exit(main())
