@@ -1486,7 +1486,7 @@ export interface ExecutionGetInput {
     includeSummaries?: boolean;
     /**
      * Whether to return secrets unmasked. Requires the same grants as `includePayloads`, and is recorded in the access
-     * log. Nothing is masked for the requester.
+     * log. For the requester, it defaults to true.
      */
     revealSecrets?: boolean;
 }
@@ -4431,7 +4431,7 @@ export interface TraceGetInput {
     limit?: number;
     /**
      * Whether payloads contain secrets unmasked, which the access log records. Defaults to true, so that payloads match
-     * their digests. Nothing is masked for the requester.
+     * their digests. A personal account's results need an explicit true.
      */
     revealSecrets?: boolean;
     /** Returns only the events of this step. */

@@ -368,7 +368,7 @@ message! {
         /// grants, unless the caller is the requester.
         include_payloads: bool,
         /// Whether to return secrets unmasked. Requires the same grants as `includePayloads`, and is recorded in the
-        /// access log. Nothing is masked for the requester.
+        /// access log. For the requester, it defaults to true.
         reveal_secrets: bool,
         /// Whether to include `summary` and `calls`. Their titles contain inputs if the caller may read those.
         include_summaries: bool,

@@ -23,7 +23,7 @@ message! {
         /// requester.
         include_payloads: bool,
         /// Whether payloads contain secrets unmasked, which the access log records. Defaults to true, so that payloads
-        /// match their digests. Nothing is masked for the requester.
+        /// match their digests. A personal account's results need an explicit true.
         reveal_secrets: bool,
         /// Returns only the events of this step.
         step_id: StepId,

@@ -1653,7 +1653,7 @@ class ExecutionGetInput(TypedDict):
     # Whether to include `summary` and `calls`. Their titles contain inputs if the caller may read those.
     includeSummaries: NotRequired[bool]
     # Whether to return secrets unmasked. Requires the same grants as `includePayloads`, and is recorded in the access
-    # log. Nothing is masked for the requester.
+    # log. For the requester, it defaults to true.
     revealSecrets: NotRequired[bool]
 
 
@@ -4669,7 +4669,7 @@ class TraceGetInput(TypedDict):
     # The maximum number of entries to return. If omitted, all entries are returned.
     limit: NotRequired[int]
     # Whether payloads contain secrets unmasked, which the access log records. Defaults to true, so that payloads match
-    # their digests. Nothing is masked for the requester.
+    # their digests. A personal account's results need an explicit true.
     revealSecrets: NotRequired[bool]
     # Returns only the events of this step.
     stepId: NotRequired[str]
