@@ -153,20 +153,18 @@ impl Tally {
 
 #[cfg(test)]
 mod tests {
-    use contracts::ids::ExecutionId;
-    use uuid::Uuid;
-
     use super::*;
 
     #[test]
     fn a_long_list_of_reads_keeps_its_count_and_its_owners() {
         let mut tally = Tally::default();
         let at = Timestamp::from_millis(0);
-        for number in 0..5_000_u128 {
+        for number in 0..5_000 {
+            let execution = format!("00000000-0000-7000-8000-{number:012}");
             let access = Access {
                 principal_id: Some("ann".parse().unwrap()),
                 owner_id: Some(format!("user-{}", number % 20).parse().unwrap()),
-                execution_id: Some(ExecutionId::from(Uuid::from_u128(number))),
+                execution_id: Some(execution.parse().unwrap()),
                 ..Access::of(AccessKind::PayloadRead)
             };
             tally.add(AccessRecord {
