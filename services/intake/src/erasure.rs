@@ -4,13 +4,15 @@ use std::collections::BTreeSet;
 
 use compiler::{input::one_finding, schema::findings::INVALID_VALUE};
 use contracts::{
-    erasure::Target,
+    erasure::{Fingerprint, Target},
     events::{
         RULES_VERSION,
         workspace::{ErasureCancelled, ErasureRequested},
     },
     ids::ErasureName,
-    operations::erasure::{CancelInput, RequestInput, RequestOutput, TARGETS_MAX},
+    operations::erasure::{
+        CancelInput, NAMES_MAX, REMAINDERS_MAX, RequestInput, RequestOutput, TARGETS_MAX,
+    },
     problem::{Code, Problem},
     subject::AggregateId,
 };
@@ -41,12 +43,25 @@ pub(crate) async fn request(
             format!("must have 1 to {TARGETS_MAX} targets: add any others in further calls");
         return Err(one_finding("/targets", INVALID_VALUE, message));
     }
+    let names = input.names.as_deref().unwrap_or_default();
+    if names.len() > NAMES_MAX {
+        let message = format!("has more than {NAMES_MAX} names: search for more specific values");
+        return Err(one_finding("/names", INVALID_VALUE, message));
+    }
+    if input.remains.iter().flatten().count() > REMAINDERS_MAX {
+        let message = format!("has more than {REMAINDERS_MAX} entries: specify each kind once");
+        return Err(one_finding("/remains", INVALID_VALUE, message));
+    }
+    let fingerprint = |name| Fingerprint::of_name(&call.principal.workspace, name);
+    let names: BTreeSet<_> = names.iter().map(fingerprint).collect();
     let check = || unerased(call, &input.targets);
     let history = commit_checked(call, check, |retention, targets, now| {
         let request = ErasureRequested {
             name: input.name.clone(),
             targets: targets.clone(),
             include_unresolved: input.include_unresolved == Some(true),
+            names: names.clone(),
+            remains: input.remains.clone(),
             by: call.actor().clone(),
             reason: input.reason.clone(),
             requested_at: now,

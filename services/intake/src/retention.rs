@@ -4,11 +4,13 @@ use std::collections::BTreeSet;
 
 use compiler::{input::one_finding, schema::findings::INVALID_VALUE};
 use contracts::{
+    erasure::Fingerprint,
     event::Event,
     events::{RULES_VERSION, workspace::RetentionChanged},
     hold::REASON_CHARS_MAX,
     operations::retention::{HoldInput, ReleaseInput, RetentionOutput, SetInput},
     problem::{Code, Problem},
+    registry::Grant,
     retention::{
         HELD_PER_REQUEST_MAX, KEEP_MS_MAX, KEEP_MS_MIN, LegalHold, RESTORE_HOLD, RetentionChange,
     },
@@ -16,6 +18,7 @@ use contracts::{
     time::Timestamp,
 };
 use domain::retention::Retention;
+use erasure::search::Search;
 use journal::history::{LoadError, ReadConsistency};
 
 use crate::{
@@ -45,10 +48,15 @@ pub(crate) async fn hold(call: &Call<'_>, input: HoldInput) -> Result<RetentionO
         return Err(one_finding("/name", INVALID_VALUE, message));
     }
     let has_lists = input.execution_ids.is_some() || input.task_ids.is_some();
+    let values = match &input.containing {
+        Some(values) => fingerprints(call, values)?,
+        None => BTreeSet::new(),
+    };
     let hold = LegalHold {
         name: input.name,
         execution_ids: bounded("/executionIds", input.execution_ids)?,
         task_ids: bounded("/taskIds", input.task_ids)?,
+        values,
     };
     if has_lists && hold.covers_workspace() {
         return Err(one_finding(
@@ -78,6 +86,18 @@ pub(crate) fn check_permanent_reason(reason: Option<&str>) -> Result<(), Problem
         ));
     }
     Ok(())
+}
+
+fn fingerprints(call: &Call<'_>, values: &[String]) -> Result<BTreeSet<Fingerprint>, Problem> {
+    // A hold's effect reveals which data contains a value, as a search does.
+    call.principal.require(Grant::EvidenceRead)?;
+    call.principal.require(Grant::ExecutionRead)?;
+    let search = Search::parse(values)
+        .map_err(|invalid| one_finding(&invalid.path, INVALID_VALUE, invalid.message))?;
+    let values = search.values.iter();
+    Ok(values
+        .map(|it| it.fingerprint(&call.principal.workspace))
+        .collect())
 }
 
 fn bounded<T: Ord>(path: &str, ids: Option<Vec<T>>) -> Result<BTreeSet<T>, Problem> {

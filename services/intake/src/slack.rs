@@ -5,10 +5,10 @@
 //! the delay and then of the outcome, so that even a crash loses no click unnoticed.
 //!
 //! * [`settings`]: the operator's file; [`source`]: that file or a channel, which links the user
-//! * [`click`]: the payload, and replies to its user
+//! * [`reply`]: replies to the user who clicked
 //! * [`vote`]: the checks and the command
 
-mod click;
+mod reply;
 mod settings;
 mod source;
 mod vote;
@@ -21,7 +21,7 @@ use std::{
     time::Duration,
 };
 
-use auth::slack::RelayedClick;
+use auth::relayed_click::{INTERACTIONS_PATH, RELAYED, RelayedClick};
 use axum::{Router, body::Body, extract::State, http::HeaderMap, routing::post};
 use contracts::{
     ids::BlockId,
@@ -31,13 +31,14 @@ use edge::{
     access,
     http::{HttpRejection, body},
 };
+use slack::vote::Click;
 use tokio::{
     sync::{Mutex, Semaphore},
     time::{Instant, sleep, timeout_at},
 };
 
 pub(crate) use self::source::SlackFile;
-use self::{click::Click, settings::Settings, source::Source};
+use self::{settings::Settings, source::Source};
 use crate::state::Intake;
 
 /// Slack includes the whole message, URL-encoded.
@@ -85,7 +86,7 @@ pub(crate) fn routes(intake: &Arc<Intake>, file: Option<Arc<SlackFile>>) -> Rout
         queues: Mutex::default(),
     };
     Router::new()
-        .route(auth::slack::INTERACTIONS_PATH, post(receive))
+        .route(INTERACTIONS_PATH, post(receive))
         .with_state(Arc::new(endpoint))
 }
 
@@ -118,7 +119,7 @@ impl Endpoint {
         headers: &HeaderMap,
         body: Body,
     ) -> Result<Option<(Click, Source)>, Problem> {
-        if self.file.is_none() && !headers.contains_key(auth::slack::RELAYED) {
+        if self.file.is_none() && !headers.contains_key(RELAYED) {
             let detail = "there is no Slack file: use the address of the project's channel as the app's request URL";
             return Err(Problem::new(Code::NotFound, detail));
         }
@@ -158,7 +159,7 @@ impl Endpoint {
                 tracing::error!(%error, "cannot verify requests from Slack");
                 Problem::of(Code::Internal)
             })?;
-            match auth::slack::verify(&secrets, headers, body, now) {
+            match slack::signature::verify(&secrets, headers, body, now) {
                 Ok(()) => return Ok(Source::File(Arc::clone(file))),
                 Err(cause) => reason = cause,
             }
@@ -186,14 +187,12 @@ impl Endpoint {
             outcome
         } else {
             let advice = "if no confirmation follows within five minutes, click again";
-            let (outcome, _) = tokio::join!(
-                voting,
-                click.reply(&replies, "Your vote is delayed", advice)
-            );
+            let (outcome, _) =
+                tokio::join!(voting, replies.send(click, "Your vote is delayed", advice));
             if outcome.is_ok() {
-                click
-                    .reply(
-                        &replies,
+                replies
+                    .send(
+                        click,
                         "Your vote was recorded",
                         "no further action is needed",
                     )
@@ -209,7 +208,7 @@ impl Endpoint {
         } else {
             "This click was not recorded as a vote"
         };
-        if click.reply(&replies, summary, &problem.detail).await {
+        if replies.send(click, summary, &problem.detail).await {
             Ok(())
         } else {
             Err(problem)

@@ -9,7 +9,6 @@ use contracts::{
     operations::similar::{duplicate_headline, rejection_headline},
     operations::summary::CallSummary,
     record::RecordedEvent,
-    slack::VoteTarget,
     task::{Derivation, Evidence, InputOrigin, Origin},
     time::Timestamp,
     wording::{count, sanitize_text},
@@ -20,11 +19,9 @@ use domain::{
 };
 use masking::Secrets;
 use serde_json::Value;
+use slack::{text::escape, vote::VoteTarget};
 
-use crate::{
-    sources::Sources,
-    text::{escape, truncate},
-};
+use crate::{sources::Sources, text::truncate};
 
 /// Slack's limit for one section is 3,000 characters.
 const INPUTS_BYTES_MAX: usize = 2800;

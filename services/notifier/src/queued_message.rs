@@ -2,8 +2,9 @@
 
 use contracts::{ids::DestinationName, notice::Trigger};
 use journal::timer::CLEANUP_PREFIX;
+use slack::api::PostedMessage;
 
-use crate::send::{mail::PendingRecipients, slack_app::PostedMessage};
+use crate::send::mail::PendingRecipients;
 
 /// A queued message and its number of previous delivery attempts.
 #[derive(Debug, Clone, PartialEq, Eq)]

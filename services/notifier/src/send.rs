@@ -1,15 +1,15 @@
 //! Sends one message to one destination.
 //!
 //! * [`webhook`]: requests signed according to Standard Webhooks
-//! * [`slack`]: incoming webhooks of Slack and compatible services
+//! * [`slack_webhook`]: incoming webhooks of Slack and compatible services
 //! * [`slack_app`]: Slack's Web API; `slack_blocks`: the layout of its messages
 //! * [`mail`]: email over SMTP; `html`: its HTML part
 
 mod html;
 pub mod mail;
-pub mod slack;
 pub mod slack_app;
 mod slack_blocks;
+pub mod slack_webhook;
 pub mod webhook;
 
 use std::{error::Error, time::Duration};
@@ -18,8 +18,9 @@ use contracts::time::Timestamp;
 use outbound::address::PrivateAddressError;
 use outbound_auth::oauth::TokenError;
 use reqwest::{RequestBuilder, Response, StatusCode, header::HeaderMap};
+use slack::api::PostedMessage;
 
-use self::{mail::PendingRecipients, slack_app::PostedMessage};
+use self::mail::PendingRecipients;
 use crate::{
     destinations::{Endpoint, ValidatedDestination},
     notice::Notice,
@@ -127,7 +128,7 @@ pub async fn send(
     let sending = async {
         match destination {
             ValidatedDestination::Webhook(target) => webhook::send(target, notice, now).await?,
-            ValidatedDestination::Slack(endpoint) => slack::send(endpoint, notice).await?,
+            ValidatedDestination::Slack(endpoint) => slack_webhook::send(endpoint, notice).await?,
             ValidatedDestination::SlackApp(app) => {
                 return slack_app::send(app, notice, queued.and_then(|it| it.posted.as_ref()))
                     .await;

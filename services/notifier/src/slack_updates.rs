@@ -11,6 +11,7 @@ use contracts::{
     subject::{AggregateId, AggregateKind},
 };
 use host::{process::Host, processing_error::ProcessingError};
+use slack::api::PostedMessage;
 
 use crate::{
     destinations::ValidatedDestination,
@@ -18,7 +19,7 @@ use crate::{
     notice::Notice,
     outbox::{arm, history},
     queued_message::QueuedMessage,
-    send::{send, slack_app::PostedMessage},
+    send::send,
     sources::Sources,
 };
 

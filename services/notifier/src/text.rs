@@ -8,9 +8,3 @@ const REASON_CHARS_MAX: usize = 500;
 pub(crate) fn truncate(text: &str) -> String {
     sanitize_text(&contracts::truncate::with_ellipsis(text, REASON_CHARS_MAX))
 }
-
-/// Escapes Slack's control characters. Both servers interpret `<…>` even inside code spans.
-pub(crate) fn escape(text: &str) -> String {
-    let text = text.replace('&', "&amp;");
-    text.replace('<', "&lt;").replace('>', "&gt;")
-}

@@ -11,8 +11,7 @@ use contracts::{
 };
 use edge::access;
 
-use crate::database::read::audiences::Membership;
-use crate::{audience, log, query_context::Api};
+use crate::{audience, database::read::audiences::Membership, log, query_context::Api};
 
 /// Returns the caller if `operation` shows it only its own work.
 pub fn limit(principal: &Principal, operation: OperationName) -> Option<&Actor> {

@@ -125,6 +125,11 @@ impl PayloadReader {
         self.relation == Relation::Requester
     }
 
+    /// Returns whether any personal account that the work uses is the caller's.
+    pub fn is_account_owner(&self) -> bool {
+        self.is_requester() || self.relation == Relation::Member(Membership::EndUser)
+    }
+
     /// Returns whether the caller is the requester, the person that the work acts for, or someone who decides it.
     pub const fn is_in_audience(&self) -> bool {
         matches!(
@@ -180,7 +185,7 @@ impl PayloadReader {
 
     /// Returns what a masked view hides from the caller. A personal account's results are not hidden from its owner.
     pub fn hidden<'a>(&self, secrets: &'a Secrets) -> Cow<'a, Secrets> {
-        if self.is_requester() || self.relation == Relation::Member(Membership::EndUser) {
+        if self.is_account_owner() {
             secrets.for_account_owner()
         } else {
             Cow::Borrowed(secrets)

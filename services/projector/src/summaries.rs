@@ -6,6 +6,7 @@ use std::time::Duration;
 use auth::principals::Principal;
 use contracts::{
     ids::ExecutionId,
+    masked::MASK,
     operations::{execution::ExecutionSummary, summary::CallSummary},
     problem::Problem,
     record::RecordedEvent,
@@ -58,8 +59,11 @@ pub async fn load(
         secrets::add_task(&api.host, &api.reader, workspace, task, &mut shared).await?;
         // The stored summaries mask only the execution's own secrets.
         if shared.is_empty() {
-            let reader = viewer.of_listed(id, requester.as_ref(), target).await?;
-            return Ok(Some(restrict(&reader, stored)));
+            let reader = viewer.of_listed(id, requester.as_ref(), target.clone());
+            let reader = reader.await?;
+            if !(reader.is_account_owner() && masks_personal_error(&stored)) {
+                return Ok(Some(restrict(&reader, stored)));
+            }
         }
     }
     let events = log::intact_history(&api.host, workspace, id).await?;
@@ -81,6 +85,13 @@ pub async fn add_to_list(api: &Api, principal: &Principal, items: &mut [Executio
         };
         item.summary = read.ok().flatten().map(|it| it.execution);
     }
+}
+
+/// Stored summaries are masked for everyone, but the owner of a personal account may read its errors.
+fn masks_personal_error(summaries: &Summaries) -> bool {
+    let calls = || summaries.calls.iter().chain([&summaries.execution]);
+    let mut reasons = calls().filter_map(|it| it.reason.as_ref());
+    calls().any(|it| it.account.is_some()) && reasons.any(|it| it.text.contains(MASK))
 }
 
 /// Hides the input values from a caller who may not read them, and otherwise notes the read.

@@ -25,81 +25,13 @@ PARTS = HERE / "channels"
 sys.path[:0] = [str(PARTS), str(HERE / "slack")]
 
 import senders  # noqa: E402
-from console import BANK  # noqa: E402
 from harness import DEBUG_BUILD, expect, run_parts  # noqa: E402
-from playbooks import PLAYBOOKS  # noqa: E402
-from receivers import buttons  # noqa: E402
 from senders import Delivery, Json, comment, mention, telegram, twilio, webhook, whatsapp  # noqa: E402
-from stand_in import MARKUP, PIN, WITHIN_S, StandIn  # noqa: E402
-from tools import Check  # noqa: E402
+from separate_services import SeparateServices  # noqa: E402
+from stand_in import MARKUP, PIN, WITHIN_S  # noqa: E402
 
 
-class ChannelCheck(Check):
-    def set_up(self) -> None:
-        self.pip(HERE / "slack" / "requirements.txt", PARTS / "requirements.txt")
-        sys.path.insert(0, str(self.root / "python"))
-        self.remote = StandIn()
-        shutil.copy(PARTS / "shop.yaml", self.root)
-        manifest = json.loads(json.dumps(BANK))
-        manifest["skill"]["entryPoint"] = "caller"
-        manifest["metadata"]["playbooks"] = PLAYBOOKS
-        files = {
-            "bank.skill.json": json.dumps(manifest),
-            "controlplane.yaml": (PARTS / "controlplane.yaml").read_text().replace("STAND_IN", self.remote.url),
-            "secret": f"\ufeffolder\r\n{senders.SECRET}\r\n",
-            "token": senders.TOKEN,
-            "drafter.json": json.dumps({"url": self.remote.url, "model": "stand-in"}),
-        }
-        for name, content in files.items():
-            (self.root / name).write_text(content)
-        self.env["WEBHOOK_SECRET"] = senders.WEBHOOK_SECRET
-        # In a build with failpoints, an age below ten minutes shortens the wait for an erasure.
-        self.env["CONTROL_PLANE_LIVE_AGE"] = "9m"
-        self.start()
-
-    def start(self) -> None:
-        super().start()
-        self.url = self.env.pop("CONTROL_PLANE_URL")
-        del self.env["CONTROL_PLANE_TOKEN"]
-
-    def kill(self) -> int:
-        """Returns the status of a trapped post, which the provider has therefore accepted."""
-        self.processes.forget(self.up)
-        return 200
-
-    def send(self, delivery: Delivery, status: int = 200) -> str:
-        request = Request(f"{self.url}/channels/{delivery.channel}", delivery.body.encode() or None, delivery.headers)
-        try:
-            response = urlopen(request, timeout=WITHIN_S)
-        except HTTPError as error:
-            response = error
-        with response:
-            body = str(response.read().decode())
-            expect(response.status == status, f"expected {status} for {delivery}", body)
-            return body
-
-    def converse(self, delivery: Delivery, *expected: str) -> Json:
-        self.send(delivery)
-        return self.remote.post(delivery.thread, *expected)
-
-    def ask(self, operation: str, **fields: Any) -> Any:
-        return self.command("--as", "admin", "ask", operation, json.dumps(fields))
-
-    def executions(self, text: str) -> list[Json]:
-        """Returns the executions whose message contains a text, including all that were acknowledged so far."""
-        draft = json.dumps({"steps": [{"id": "say", "uses": "core.echo/echo", "with": {}}]})
-        position = self.command("intent", "submit", "Marker", "--draft", draft)["position"]
-        return [it for it in self.ask("execution.list", limit=100, atLeast=position)["items"] if text in it["text"]]
-
-    def execution(self, text: str) -> Json:
-        found = self.executions(text)
-        expect(len(found) == 1, f"expected one execution for `{text}`", str(found))
-        return found[0]
-
-    def click(self, order: str, action: str) -> Json:
-        card = self.remote.post(order, '"action_id": "approve"')
-        return {"type": "block_actions", "team": {"id": "T1"}, "user": {"id": "U2"}, "actions": [buttons(card)[action]]}
-
+class ChannelCheck(SeparateServices):
     def providers(self) -> None:
         escaped = "&lt;!channel&gt;"
         cases = [
@@ -194,6 +126,38 @@ class ChannelCheck(Check):
         log = self.run("controlplane", "log", "--limit", "100")
         for reason in ("U9", "the sender is not in", "it is forwarded", "it is an SMS", "matches no command"):
             expect(reason in log, f"`log` lacks the denial with `{reason}`", log)
+
+    def privacy(self) -> None:
+        request = mention("note Q-1")
+        self.converse(request, "account")
+        self.remote.post('"channel": "U1"', "/accounts")
+        key = json.dumps({"skill": "notes", "key": "the-key-of-the-requester", "hosts": ["channel-slack"]})
+        self.command("--as", "requester", "ask", "connection.add", key)
+        self.remote.post('"channel": "U1"', "found: Q-1")
+        public = json.dumps(self.remote.matching(request.thread))
+        expect("found" not in public and "/accounts" not in public, "the thread got the link or the result", public)
+
+    def linked_people(self) -> None:
+        token = (self.root / ".control-plane-private" / "channel-github.token").read_text().strip()
+        headers = {"Authorization": f"Bearer {token}", "Content-Type": "application/json"}
+        for person, status in (("requester", 202), ("colleague", 403), ("somebody", 403)):
+            intent = json.dumps({"workspaceId": "demo", "actorId": person, "text": "Hello"})
+            self.request("/v1/intent.submit", intent, headers, status)
+
+    def diagnosis(self) -> None:
+        report = self.doctor()
+        for name in ("slack", "github", "telegram", "whatsapp"):
+            expect(f"channel `{name}` is running, and its provider accepts" in report, "a token is untested", report)
+        self.remote.is_token_revoked = True
+        self.send(replace(whatsapp("order H-1"), headers={}), 401)
+        self.send(comment("/github help"))
+        expected = ("the provider rejects the token of channel `slack`", "its last reply failed", "X-Hub-Signature")
+        deadline = time.monotonic() + WITHIN_S
+        while not all(it in report for it in expected):
+            expect(time.monotonic() < deadline, "`doctor` misses a problem", report)
+            report = self.doctor()
+        expect(senders.TOKEN not in report, "`doctor` prints a token")
+        self.remote.is_token_revoked = False
 
     def governance(self) -> None:
         self.converse(mention("order closed"), "denied", "This order is closed")
@@ -383,183 +347,6 @@ class ChannelCheck(Check):
         self.run("controlplane", "replay", "--all")
         expect(senders.TOKEN not in (self.root / "up.log").read_text(), "a token was printed")
 
-    def shared(self) -> None:
-        def write(path: Path, sender: int) -> None:
-            channel = {"kind": "telegram", "secret": "${SECRET}", "token": "${TOKEN}", "apiUrl": self.remote.url,
-                       "users": {sender: "requester"}, "commands": [{"match": "say {it}", "call": "core.echo/echo"}]}
-            path.with_suffix(".new").write_text(json.dumps({"channels": {"telegram": channel}}))
-            path.with_suffix(".new").replace(path)
-
-        def apply(sender: int) -> None:
-            write(self.root / "applied.yaml", sender)
-            self.run("controlplane", "apply", "--project", "applied.yaml", "--key", "publisher.pem", "--trust", "--yes")
-
-        self.processes.close()
-        self.root /= "shared"
-        self.root.mkdir()
-        self.env |= {"SECRET": senders.SECRET, "TOKEN": senders.TOKEN}
-        self.start()
-        apply(1)
-        write(self.root / "served.yaml", 1)
-        log = self.root / "bridge.log"
-        command = ["controlplane", "bridge", "project", "--project", "served.yaml", "--channels", "127.0.0.1:0"]
-        bridge = self.processes.start(command, log, cwd=self.root, env=self.env)
-        self.processes.until(bridge, log, "/channels/telegram")
-        self.url = re.findall(r"(\S+)/channels/telegram", log.read_text())[0]
-        self.converse(telegram("say one"), "it: one")
-        apply(2)
-        self.processes.until(bridge, log, "paused")
-        self.send(telegram("say two"), 503)
-        starts = log.read_text().count("/channels/telegram")
-        write(self.root / "served.yaml", 2)
-        self.processes.until(bridge, log, "/channels/telegram", starts + 1)
-        self.converse(telegram("say two"), "not linked")
-        self.converse(telegram("say two", 2), "it: two")
-        self.unreported = telegram("unreported words", 2)
-        with self.remote.changed:
-            self.send(self.unreported)
-            self.processes.forget(bridge)
-
-    def gateway(
-        self, name: str, project: str = "served.yaml", ready: str = "/channels/telegram", **variables: str
-    ) -> tuple[subprocess.Popen[bytes], str]:
-        data = self.root / ".control-plane"
-        context = json.loads((data / "context.json").read_text())
-        address, log = self.root / f"{name}.address", self.root / f"{name}.log"
-        command = [
-            "controlplane", "service", "gateway", "--listen=0", f"--address-file={address}", f"--project={project}",
-            f"--url={context['url']}", f"--nats-url={context['natsUrl']}", f"--workspace={context['workspace']}",
-            f"--nats-password-file={data}/secrets/gateway.password", f"--session-key-file={data}/secrets/sessions.key",
-        ]  # fmt: skip
-        gateway = self.processes.start(command, log, cwd=self.root, env=self.env | variables)
-        self.processes.until(gateway, log, ready)
-        self.processes.until(gateway, log, "the gateway is running")
-        return gateway, f"http://{address.read_text().strip()}"
-
-    def returning_channel(self) -> None:
-        """A channel that is added again is a new principal, which cannot read its predecessor's requests."""
-        command = {"match": "invoice.sent", "call": "core.echo/echo", "key": "{data.invoice}", "reply": False}
-        billing = {"kind": "webhook", "secret": "${WEBHOOK_SECRET}", "commands": [command]}
-
-        def apply(channels: Json) -> None:
-            (self.root / "served.yaml").write_text(json.dumps({"channels": channels}))
-            self.run("controlplane", "apply", "--project", "served.yaml", "--key", "publisher.pem", "--trust", "--yes")
-
-        self.processes.close()
-        self.root /= "returning"
-        self.root.mkdir()
-        self.start()
-        apply({"billing": billing})
-        gateway, self.url = self.gateway("before", ready="/channels/billing")
-        self.send(webhook("invoice.sent", invoice="R-1"))
-        self.processes.forget(gateway)
-        apply({})
-        apply({"billing": billing})
-        _, self.url = self.gateway("after", ready="/channels/billing")
-        detail = self.send(webhook("invoice.sent", invoice="R-1"), 409)
-        expect("removed and added" in detail, "the conflict is not explained", detail)
-
-    def replicas(self) -> None:
-        for token in (self.root / ".control-plane-private").glob("*.token"):
-            token.unlink()
-        first, self.url = self.gateway("first")
-        self.remote.post(self.unreported.thread, "not understood")
-        # This gateway therefore has the turn to report.
-        self.converse(telegram("unknown words", 2), "not understood")
-        _, other = self.gateway("second")
-        deliveries = [telegram(f"unknown {number}", 2) for number in range(3)]
-        self.converse(deliveries[0], "not understood")
-        self.url = other
-        self.converse(deliveries[1], "not understood")
-        self.processes.forget(first)
-        self.converse(telegram("say three", 2), "it: three")
-        self.converse(deliveries[2], "not understood")
-        for delivery in deliveries:
-            statuses = self.remote.matching(delivery.thread, "not understood")
-            posts = [it for it in statuses if "repetition" not in str(it)]
-            expect(len(posts) == 1, "a status was posted twice", str(posts))
-
-    def outdated_replica(self) -> None:
-        (self.root / "outdated.yaml").write_text("{}")
-        gateway, url = self.gateway("outdated", "outdated.yaml", "paused")
-        current, self.url = self.url, url
-        self.send(telegram("say four", 2), 503)
-        self.send(replace(telegram("say four", 2), channel="other"), 404)
-        self.url = current
-        problems = json.dumps(self.command("status")["channels"])
-        expect("`outdated.yaml` does not have the applied version" in problems, "it is not reported", problems)
-        gateway.terminate()
-        self.processes.wait(gateway, WITHIN_S)
-
-    def wrong_secret(self) -> None:
-        gateway, _ = self.gateway("mistaken", SECRET="another secret")
-        problems = json.dumps(self.command("status")["channels"])
-        expect("different secrets for `telegram`" in problems, "it is not reported", problems)
-        gateway.terminate()
-        self.processes.wait(gateway, WITHIN_S)
-
-    def shared_rate(self) -> None:
-        gateway, other = self.gateway("fourth")
-        urls = [self.url, other]
-        # Neither replica receives more than the limit of 30.
-        for number in range(40):
-            self.url = urls[number % 2]
-            self.send(telegram("help", 2))
-        logs = "".join((self.root / f"{it}.log").read_text() for it in ("second", "fourth"))
-        expect("has exceeded the rate limit" in logs, "each replica has its own limit", logs)
-        gateway.terminate()
-        self.processes.wait(gateway, WITHIN_S)
-
-    def notifier(self) -> subprocess.Popen[bytes]:
-        data = self.root / ".control-plane"
-        context = json.loads((data / "context.json").read_text())
-        settings = {"NATS_URL": context["natsUrl"], "NATS_USER": "notifier", "LISTEN": "127.0.0.1:0",
-                    "NATS_PASSWORD_FILE": f"{data}/secrets/notifier.password", "STREAMS": str(context["streams"]),
-                    "DURABILITY": "process", "PROJECT": "served.yaml", "WORKSPACE": context["workspace"]}  # fmt: skip
-        variables = {f"CONTROL_PLANE_{name}": it for name, it in settings.items()}
-        log = self.root / "notifier.log"
-        notifier = self.processes.start(["controlplane", "service", "notifier"], log, cwd=self.root,
-                                        env=self.env | variables)  # fmt: skip
-        self.processes.until(notifier, log, "running")
-        return notifier
-
-    def shared_approvals(self) -> None:
-        def write(name: str, channel: str) -> None:
-            file = json.loads((self.root / name).read_text())
-            file["channels"]["slack"] = {
-                "kind": "slack", "secret": "${SECRET}", "token": "${TOKEN}", "apiUrl": self.remote.url,
-                "approvals": channel, "users": {"U1": "requester", "U2": "colleague"},
-                "commands": [{"match": "say {it}", "call": "core.echo/echo", "reply": False}],
-            }  # fmt: skip
-            file |= {"teams": {"desk": ["colleague"]}, "rules": [{"ask": "core.echo/echo", "approvers": ["desk"]}]}
-            (self.root / "edit").write_text(json.dumps(file))
-            (self.root / "edit").replace(self.root / name)
-
-        def apply(channel: str) -> None:
-            write("applied.yaml", channel)
-            self.run("controlplane", "apply", "--project", "applied.yaml", "--key", "publisher.pem", "--yes")
-
-        def problems() -> str:
-            return json.dumps(self.command("status")["notifications"])
-
-        notifier = self.notifier()
-        apply("C7")
-        expect(bool(re.search("the notifier on .* has another version", problems())), "it is not reported", problems())
-        write("served.yaml", "C7")
-        apply("C7")
-        expect(problems() == "[]", "an updated copy is still reported", problems())
-        # An edit of the copy alone must not redirect the approvals.
-        _, self.url = self.gateway("third")
-        write("served.yaml", "C6")
-        request = mention("say V-1")
-        self.converse(request, "waiting for approval")
-        self.remote.post("V-1", '"action_id": "approve"', '"channel": "C7"')
-        click = self.click("V-1", "approve")
-        self.send(senders.slack(urlencode({"payload": json.dumps(click | {"user": {"id": "U9"}})})), 503)
-        self.send(senders.slack(urlencode({"payload": json.dumps(click)})))
-        self.remote.post("Approved by colleague")
-        self.processes.forget(notifier)
-
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
@@ -574,6 +361,9 @@ def main() -> int:
             ("a failed webhook runs again when it is redelivered", check.redelivery),
             ("handshakes succeed, and old or oversized requests do not", check.handshakes),
             ("strangers, bots and quotations cause no effect", check.strangers),
+            ("a connect link and a personal account's result are private", check.privacy),
+            ("a channel's token acts only for its people", check.linked_people),
+            ("`doctor` reports a revoked token and a wrong secret", check.diagnosis),
             ("policy governs the replies", check.governance),
             ("commands shape their arguments and replies", check.commands),
             ("a thread is a task, which can be erased", check.threads),

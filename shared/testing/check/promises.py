@@ -31,8 +31,9 @@ from table import Call, Table
 from tool_promises import unaffected_by_other_tools
 from tools import options
 
-# The second promise comes last, because it leaves an edit incomplete.
+# The ninth promise is first, because it reads every list. The second is last, because it leaves an edit incomplete.
 PROMISES = {
+    9: ("Only a call's audience reads its arguments and results", only_the_audience_reads),
     1: ("For the same caller and history, a rule gives the same verdict and reason", same_verdict),
     3: ("Nothing more is sent once a hold, revocation or cancellation has returned", nothing_after_a_stop),
     4: ("A message that may have been sent is not repeated without a person", no_repeat_without_a_person),
@@ -40,7 +41,6 @@ PROMISES = {
     6: ("The caller, the log and the console state the same outcome, and it is true", one_outcome),
     7: ("One broken or slow tool affects no other tool", unaffected_by_other_tools),
     8: ("A caller can find its request and learn its result, also if it was refused", caller_learns_result),
-    9: ("Only a call's audience reads its arguments and results", only_the_audience_reads),
     10: ("A person who was removed can do nothing", nothing_after_removal),
     2: ("A stricter rule applies at once", stricter_at_once),
 }
@@ -88,6 +88,7 @@ def main() -> int:
     promises = chosen.promise or list(ABOUT_CALLS if chosen.burst else PROMISES)
     with tempfile.TemporaryDirectory(prefix="promises-") as root:
         site = DEPLOYMENTS[chosen.deployment](chosen.binaries.resolve(), Path(root).resolve())
+        site.has_board = 9 in promises
         made: set[str] = set()
         parts: list[tuple[str, Callable[[], None]]] = [("the project is deployed", site.deploy)]
         if chosen.burst:

@@ -76,8 +76,10 @@ class Story(Check):
         self.until(lambda: self.command("status")["project"]["state"] == "applied", "the edit is not applied")
 
     def submit(self, tool: str, number: int) -> str:
-        draft = {"steps": [{"id": "call", "uses": f"desk/{tool}", "with": {"number": number}}]}
-        submitted = self.command("--as", "bot", "intent", "submit", tool, "--draft", json.dumps(draft))
+        return self.submit_plan({"id": "call", "uses": f"desk/{tool}", "with": {"number": number}})
+
+    def submit_plan(self, step: dict[str, Any]) -> str:
+        submitted = self.command("--as", "bot", "intent", "submit", "Call", "--draft", json.dumps({"steps": [step]}))
         self.reach(submitted["executionId"], "blocked")
         return str(submitted["executionId"])
 
@@ -143,6 +145,32 @@ class Story(Check):
         expected = ["/refund/0", "/refund/1", "/refund/2", "/sign/0"]
         expect(sorted(Desk.received) == expected, "a call did not run exactly once", str(Desk.received))
 
+    def other_features(self) -> None:
+        corrected, held, cancelled = (self.submit("refund", number) for number in (10, 20, 30))
+        step = {"id": "call", "uses": "desk/sign", "with": {"number": {"$item": "/number"}}}
+        batch = self.submit_plan(step | {"forEach": [{"number": 40}, {"number": 41}], "maxItems": 2})
+        for execution in (corrected, held):
+            self.approve("gus", execution)
+        self.run("controlplane", "--as", "admin", "hold", "place", "--all")
+        self.approve("ann", held)
+        self.run("controlplane", "--as", "bot", "execution", "cancel", cancelled)
+        self.run("controlplane", "--as", "admin", "user", "revoke", "gus")
+        self.run("controlplane", "--as", "admin", "hold", "lift", "--all")
+        self.write(finance=["ann", "bob"], legal=["ann"])
+        self.confirm()
+        self.until(lambda: batch in self.inbox("ann"), "the new member lacks the batch")
+        expect(not self.succeeds("bob", "approve", batch, "--yes"), "a former member approves the batch")
+        self.approve("ann", batch)
+        correct = ("execution", "correct", corrected, "call", "--inputs", '{"number": 11}', "--reason", "Typo")
+        self.run("controlplane", "--as", "bob", *correct)
+        self.until(lambda: {corrected, held} <= self.inbox("bob") | self.inbox("ann"), "a call is in no inbox")
+        expect("/refund/20" not in Desk.received, "the vote of someone who left released a held call")
+        expect(not self.succeeds("bob", "execution", "get", cancelled), "a new member reads a call that had ended")
+        self.approve("bob", held)
+        for execution in (held, batch):
+            self.reach(execution, "completed")
+        expect("/refund/10" not in Desk.received, "the inputs from before the correction ran")
+
     def replay(self) -> None:
         self.run("controlplane", "replay", "--all")
 
@@ -156,6 +184,7 @@ def main() -> int:
             ("a new member votes on a waiting call", story.join),
             ("a member who moves loses his vote at once, and decides for his new team", story.move),
             ("a call that has lost its approvers is reported, and runs with new ones", story.leave),
+            ("batches, corrections and held calls follow the team too", story.other_features),
             ("the log replays", story.replay),
         ]
         return 0 if run_parts(parts, story.processes) else 1

@@ -25,6 +25,7 @@ use url::Url;
 
 use crate::{
     command::Pattern,
+    health::{Concern, Health},
     providers::{Post, Reply, text_at},
     rate::Rate,
     settings::{self, Settings},
@@ -69,6 +70,7 @@ pub struct Channel {
     /// The name of a Telegram bot, once a message has needed it.
     pub(crate) own_name: OnceCell<String>,
     pub(crate) voters: Option<std::sync::Arc<crate::Voters>>,
+    pub(crate) health: Health,
     recent: watch::Sender<VecDeque<ExecutionId>>,
     warnings: Rate,
     paused_until: watch::Sender<Instant>,
@@ -112,6 +114,7 @@ impl Channel {
             own_name: OnceCell::new(),
             rates: None,
             voters: None,
+            health: Health::default(),
             recent: watch::Sender::default(),
             warnings: Rate::new(1, WARNINGS_MAX),
             paused_until: watch::Sender::new(Instant::now()),
@@ -190,9 +193,15 @@ impl Channel {
             thread: crate::thread::address(thread),
             reply,
         };
-        self.send((self.settings.provider().post)(&post))
-            .await
-            .map(drop)
+        let posted = self.send((self.settings.provider().post)(&post)).await;
+        match &posted {
+            Ok(_) => self.health.clear(Concern::Replies),
+            Err(error) => {
+                let problem = format!("its last reply failed: {error}");
+                self.health.report(Concern::Replies, problem);
+            }
+        }
+        posted.map(drop)
     }
 
     /// Sends a request to the provider, and returns the response's body.

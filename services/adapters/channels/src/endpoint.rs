@@ -1,15 +1,19 @@
 //! Directs each HTTP request to its channel.
 
-use std::{collections::BTreeSet, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 use axum::http::HeaderMap;
 use contracts::{
     ids::ChannelName,
+    operations::health::{ChannelProblem, TokenState},
     problem::{Code, Problem},
 };
 use tokio::sync::{Semaphore, watch};
 
-use crate::{channel::Channel, providers::Request};
+use crate::{channel::Channel, health::Concern, providers::Request};
 
 /// A body must be read before its sender is known, so this bounds the memory that strangers can use.
 const UNVERIFIED_BODIES_MAX: usize = 64;
@@ -55,9 +59,17 @@ impl Endpoint {
                 query,
                 body: &body,
             };
-            let received = (channel.settings.provider().receive)(&request)?;
+            let received = (channel.settings.provider().receive)(&request);
             drop(permit);
-            channel.accept(received).await
+            match &received {
+                Ok(_) => channel.health.clear(Concern::Requests),
+                Err(problem) if problem.code == Code::Unauthenticated => {
+                    let problem = format!("it rejected its last request: {}", problem.detail);
+                    channel.health.report(Concern::Requests, problem);
+                }
+                Err(_) => {}
+            }
+            channel.accept(received?).await
         };
         accepted
             .await
@@ -67,6 +79,20 @@ impl Endpoint {
     /// Fails as a message to this channel would, unless it is running.
     pub fn check(&self, name: &str) -> Result<(), Problem> {
         self.find(name).map(drop)
+    }
+
+    /// Tests a running channel's token at its provider.
+    pub async fn test_token(&self, name: &str) -> Result<TokenState, Problem> {
+        Ok(self.find(name)?.test_token().await)
+    }
+
+    /// Returns the problems of the running channels that have any.
+    pub fn problems(&self) -> BTreeMap<ChannelName, Vec<ChannelProblem>> {
+        let running = self.running.borrow();
+        let all = running
+            .iter()
+            .map(|it| (it.name.clone(), it.health.problems()));
+        all.filter(|it| !it.1.is_empty()).collect()
     }
 
     /// Makes senders retry until the channels have started again.

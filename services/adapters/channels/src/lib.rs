@@ -9,7 +9,7 @@
 //! * `server_paths`: removes the paths of the tools' hosts from replies
 //! * `status`: reports progress to the thread; [`Cursors`]: how far it is; [`reply`]: the step that posts results
 //! * [`Channel`]: a channel's connections, and how it posts; `text`: removes quotations and disables links
-//! * [`Running`]: starts and stops all of this
+//! * `health`: its problems, for `doctor`; [`Running`]: starts and stops all of this
 
 mod channel;
 pub mod command;
@@ -17,6 +17,7 @@ mod cursors;
 mod denials;
 mod early_signals;
 mod endpoint;
+mod health;
 mod inbound;
 mod intent;
 mod providers;

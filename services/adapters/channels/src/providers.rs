@@ -31,6 +31,8 @@ pub struct Provider {
     pub api_url: &'static str,
     /// Builds the request that posts a text, without mentions or links.
     pub post: fn(&Post<'_>) -> RequestBuilder,
+    /// Builds a request without an effect, which succeeds if the token is valid.
+    pub test_token: Option<fn(&Client, &Settings) -> RequestBuilder>,
     /// Returns where only the sender of a thread's message reads a reply, if the provider has such an address.
     pub private_address: for<'a> fn(&'a str, &'a str) -> Option<&'a str>,
     /// Returns the delay that a response requests in another way than with `Retry-After`.

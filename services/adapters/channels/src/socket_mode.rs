@@ -22,6 +22,7 @@ use url::Url;
 
 use crate::{
     channel::{Channel, REQUEST_TIMEOUT},
+    health::Concern,
     providers::{slack, text_at},
     settings::is_confidential,
 };
@@ -40,6 +41,7 @@ pub async fn run(channel: Arc<Channel>) {
         let result = match connect(&channel).await {
             Ok(socket) => {
                 interval = RECONNECT_INTERVAL_MIN;
+                channel.health.clear(Concern::Connection);
                 if !std::mem::replace(&mut is_announced, true) {
                     channel.note("connected to Slack in Socket Mode");
                 }
@@ -52,9 +54,9 @@ pub async fn run(channel: Arc<Channel>) {
         };
         if let Err(error) = result {
             is_announced = false;
-            channel.warn(&format!(
-                "Socket Mode is disconnected, and will reconnect: {error:#}"
-            ));
+            let problem = format!("Socket Mode is disconnected, and will reconnect: {error:#}");
+            channel.warn(&problem);
+            channel.health.report(Concern::Connection, problem);
         }
         next_attempt.await;
     }
@@ -64,10 +66,8 @@ pub async fn run(channel: Arc<Channel>) {
 async fn connect(channel: &Channel) -> anyhow::Result<WebSocketStream<Upgraded>> {
     let settings = &channel.settings;
     let client = channel.client.as_ref().context("`apiUrl` is invalid")?;
-    let open = client
-        .post(settings.api("apps.connections.open"))
-        .bearer_auth(&settings.app_token);
-    let opened = channel.send(open.json(&json!({}))).await?;
+    let open = slack::api(client, settings, &settings.app_token).open_socket();
+    let opened = channel.send(open).await?;
     let url = text_at(&opened, "/url")
         .and_then(|it| Url::parse(&format!("http{}", it.strip_prefix("ws")?)).ok())
         .filter(is_confidential)

@@ -3,8 +3,8 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use auth::{
+    relayed_click::{INTERACTIONS_PATH, RELAYED, RelayedClick},
     seal::Seal,
-    slack::{RELAYED, RelayedClick},
 };
 use axum::http::header::CONTENT_TYPE;
 use contracts::{
@@ -47,15 +47,11 @@ impl Channel {
     fn statement(&self, payload: &str, body: &str) -> Option<String> {
         let voters = self.voters.as_ref()?;
         let payload: Value = serde_json::from_str(payload).unwrap_or_default();
-        let sender = payload.pointer("/user/id").and_then(Value::as_str);
+        let sender = slack::vote::user(&payload);
         let click = RelayedClick {
             workspace: self.api.workspace.clone(),
             voter: sender.and_then(|it| voters.users.get(it)).cloned(),
-            // Slack receives the replies to clicks on a subdomain of its API.
-            response_origin: self
-                .settings
-                .api_url
-                .replace("https://slack", "https://hooks.slack"),
+            response_origin: slack::api::response_origin(&self.settings.api_url),
         };
         click.seal(
             &voters.seal,
@@ -72,9 +68,9 @@ impl Channel {
         let secret = self.settings.secrets().next();
         let mut request = self
             .plane_client
-            .post(self.api.console_url(auth::slack::INTERACTIONS_PATH));
+            .post(self.api.console_url(INTERACTIONS_PATH));
         for (name, value) in
-            auth::slack::sign(secret.unwrap_or_default(), body.as_bytes(), unix_seconds())
+            slack::signature::sign(secret.unwrap_or_default(), body.as_bytes(), unix_seconds())
         {
             request = request.header(name, value);
         }

@@ -99,7 +99,7 @@ impl Settings {
         );
         for id in document.users.values().flat_map(BTreeMap::keys) {
             ensure!(
-                auth::slack::is_member_id(id),
+                slack::is_member_id(id),
                 "invalid Slack user ID `{id}`: use the member ID from the user's profile, such as `U012AB3CD`"
             );
         }
@@ -113,12 +113,11 @@ impl Settings {
         );
         let origin = document
             .response_origin
-            .as_deref()
-            .unwrap_or("https://hooks.slack.com");
+            .unwrap_or_else(|| slack::api::response_origin(slack::api::URL));
         Ok(Self {
             signing_secret_file,
             team_ids,
-            replies: Replies::new(origin, document.private)?,
+            replies: Replies::new(&origin, document.private)?,
             users: document.users,
         })
     }

@@ -2,17 +2,15 @@
 
 use std::{io, path::PathBuf, sync::Arc};
 
-use auth::{principals::Principal, slack::RelayedClick, watched::Watched};
+use auth::{principals::Principal, relayed_click::RelayedClick, watched::Watched};
 use contracts::{
     ids::PrincipalId,
     problem::{Code, Problem},
 };
 use serde_json::json;
+use slack::vote::Click;
 
-use super::{
-    click::Click,
-    settings::{Replies, Settings, User},
-};
+use super::settings::{Replies, Settings, User};
 use crate::state::Intake;
 
 /// The operator's Slack file, which is reloaded when it changes.

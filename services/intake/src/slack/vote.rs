@@ -11,8 +11,9 @@ use domain::{
 };
 use edge::http::admission::{Caller, Preauthenticated};
 use serde_json::json;
+use slack::vote::Click;
 
-use super::{click::Click, source::Source};
+use super::source::Source;
 use crate::{
     api::dispatch_command, call::Call, execution::commit_on_existing, quota, state::Intake,
 };

@@ -56,10 +56,7 @@ impl SlackApp {
         };
         token.resolve_path(directory);
         token.read_value().map_err(|error| error.to_string())?;
-        let url = settings
-            .api_url
-            .as_deref()
-            .unwrap_or("https://slack.com/api");
+        let url = settings.api_url.as_deref().unwrap_or(slack::api::URL);
         let url = Setting::Text(format!("{}/", url.trim_end_matches('/')));
         Ok(Self {
             api: Endpoint::new(url, settings.tls, settings.private, directory)?,

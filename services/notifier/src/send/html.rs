@@ -42,5 +42,6 @@ pub fn of(notice: &Notice) -> String {
 }
 
 fn escape(text: &str) -> String {
-    crate::text::escape(text).replace('"', "&quot;")
+    let text = text.replace('&', "&amp;").replace('"', "&quot;");
+    text.replace('<', "&lt;").replace('>', "&gt;")
 }

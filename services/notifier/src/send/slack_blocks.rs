@@ -1,18 +1,14 @@
 //! Lays out a notification in Slack's Block Kit. Everything from users and tools is `plain_text`, in which Slack
 //! interprets no mentions, links or formatting.
 
-use contracts::{
-    slack::{APPROVE_ACTION, NOTE_FIELD, REJECT_ACTION},
-    truncate,
-};
 use serde_json::{Value, json};
+use slack::{
+    text::{self, limited, neutralize_markup, plain},
+    vote::{APPROVE_ACTION, NOTE_FIELD, REJECT_ACTION},
+};
 
-use super::slack::neutralize_markup;
-use crate::text::escape;
 use crate::{card::Card, notice::Notice};
 
-/// Slack rejects a whole message if one text exceeds its limit.
-const SECTION_CHARS_MAX: usize = 3000;
 const CONFIRMATION_CHARS_MAX: usize = 300;
 const NOTE_CHARS_MAX: usize = 500;
 
@@ -76,19 +72,6 @@ fn vote_button(
     })
 }
 
-/// Without `expand`, Slack hides the end of a long section.
-fn section(text: &str) -> Value {
-    json!({ "type": "section", "text": plain(text), "expand": true })
-}
-
-fn plain(text: &str) -> Value {
-    limited(text, SECTION_CHARS_MAX)
-}
-
-fn limited(text: &str, limit: usize) -> Value {
-    let mut text = escape(text);
-    if text.len() > limit {
-        text = format!("{}…", truncate::bytes(&text, limit - 1));
-    }
-    json!({ "type": "plain_text", "text": text, "emoji": false })
+fn section(content: &str) -> Value {
+    text::section(&plain(content))
 }

@@ -53,6 +53,7 @@ pub async fn preview(
     let mut items = Vec::new();
     let mut next_cursor = None;
     let mut matched_values = None;
+    let mut names = None;
     match (input.containing, input.targets) {
         (Some(values), None) => {
             // A search can read anything that an export can.
@@ -73,6 +74,14 @@ pub async fn preview(
                     Place::Permanent(history) => {
                         not_a_target(describe(&history), &Obstacle::NotErasable.to_string())
                     }
+                    Place::Tombstone(history) => not_a_target(
+                        format!("tombstone:{}", describe(&history)),
+                        &Obstacle::Tombstone.to_string(),
+                    ),
+                    Place::AccessLog => not_a_target(
+                        "access:log".to_owned(),
+                        "the access log keeps this name until its records expire",
+                    ),
                 };
                 items.push(ErasureCandidate {
                     found: Some(found.to_string()),
@@ -82,6 +91,7 @@ pub async fn preview(
             }
             next_cursor = page.next_cursor;
             matched_values = Some(page.matched_values.into_iter().collect());
+            names = Some(page.names.into_iter().collect());
         }
         (None, Some(targets)) if targets.len() > TARGETS_MAX => {
             return invalid(format!("has more than {TARGETS_MAX} targets"));
@@ -96,6 +106,7 @@ pub async fn preview(
     Ok(PreviewOutput {
         items,
         matched_values,
+        names,
         next_cursor,
         position: Some(inspector.position),
     })
@@ -276,6 +287,18 @@ impl<'a> Inspector<'a> {
         Ok(receipt.map(|it| it.sign(signer)))
     }
 
+    async fn hold_on_message(&self, target: Target) -> Result<Option<String>, Problem> {
+        let Target::Message(sequence) = target else {
+            unreachable!("every other target has a history")
+        };
+        let journal = &self.api.host.journal;
+        let next = journal.rejections(self.workspace, sequence.saturating_sub(1), 1);
+        let next = next.await.map_err(|it| log::unavailable(&it))?;
+        let message = next.first().filter(|it| it.0 == sequence);
+        let hold = message.and_then(|it| self.assessor().hold_on_message(sequence, &it.1));
+        Ok(hold.map(|it| it.to_string()))
+    }
+
     async fn inspect(
         &self,
         target: Target,
@@ -301,7 +324,7 @@ impl<'a> Inspector<'a> {
         let mut members = Vec::from_iter(&own);
         members.extend(found.iter().skip(1).map(|it| &it.history));
         let obstacle = match &own {
-            None => assessor.hold_on(None).map(|it| it.to_string()),
+            None => self.hold_on_message(target).await?,
             Some(root) => {
                 let assessed = match assessor.group(root, &members, includes_unresolved).await {
                     Err(LoadError::Erased(_)) => return Ok(already_erased(target)),

@@ -1,12 +1,21 @@
 //! The tombstone that remains of an erased history. It contains nothing that a requester or a tool wrote.
 
+mod fingerprint;
+mod remainder;
 mod target;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    mem::take,
+};
 
 use serde::{Deserialize, Serialize};
 
-pub use self::target::{InlineScheduleId, Target};
+pub use self::{
+    fingerprint::Fingerprint,
+    remainder::{Remainder, RemainderKind},
+    target::{InlineScheduleId, Target},
+};
 use crate::{
     canonical::Digest,
     ids::{BlockId, PrincipalId, TaskId},
@@ -103,6 +112,39 @@ pub struct ErasedExecution {
     pub joins: Vec<Join>,
     /// The call that the next identical request repeats.
     pub repeats: Option<RepeatedCall>,
+}
+
+impl ErasedSummary {
+    /// Returns each name with its field, including any [`PrincipalId::OMITTED`].
+    pub fn names(&self) -> impl Iterator<Item = (&'static str, &PrincipalId)> {
+        let voters = self.execution.iter().flat_map(|it| {
+            let approvers = it.approved_by.iter().map(|name| ("approvedBy", name));
+            approvers.chain(it.rejected_by.iter().map(|name| ("rejectedBy", name)))
+        });
+        let requester = self.requester.iter().map(|name| ("requester", name));
+        requester.chain(voters)
+    }
+
+    /// Replaces the selected names with [`PrincipalId::OMITTED`].
+    pub fn omit_names(&mut self, is_selected: impl Fn(&PrincipalId) -> bool) {
+        let replace = |name: PrincipalId| {
+            if is_selected(&name) {
+                PrincipalId::omitted()
+            } else {
+                name
+            }
+        };
+        self.requester = self.requester.take().map(replace);
+        if let Some(execution) = &mut self.execution {
+            for names in [&mut execution.approved_by, &mut execution.rejected_by] {
+                *names = take(names).into_iter().map(replace).collect();
+            }
+            execution.standing_votes = take(&mut execution.standing_votes)
+                .into_iter()
+                .map(|(block, name)| (block, replace(name)))
+                .collect();
+        }
+    }
 }
 
 impl Default for HistoryDigest {

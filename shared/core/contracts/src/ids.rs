@@ -285,6 +285,19 @@ fn is_invisible(c: char) -> bool {
     )
 }
 
+impl PrincipalId {
+    /// What a tombstone has in place of a name whose erasure was requested.
+    pub const OMITTED: &str = "erased:name";
+
+    pub fn omitted() -> Self {
+        Self(Self::OMITTED.to_owned())
+    }
+
+    pub fn is_omitted(&self) -> bool {
+        self.0 == Self::OMITTED
+    }
+}
+
 impl Borrow<str> for PrincipalId {
     fn borrow(&self) -> &str {
         self.as_str()

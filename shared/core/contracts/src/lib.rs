@@ -73,7 +73,6 @@ pub mod selection;
 pub mod server_queue;
 pub mod shared_state;
 pub mod size;
-pub mod slack;
 pub mod step_error;
 pub mod subject;
 pub mod task;

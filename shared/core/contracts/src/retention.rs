@@ -5,7 +5,11 @@ use std::collections::BTreeSet;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::ids::{ExecutionId, LegalHoldName, TaskId};
+use crate::{
+    erasure::Fingerprint,
+    ids::{ExecutionId, LegalHoldName, TaskId},
+    wording::count,
+};
 
 /// The bounds of a retention period: one second and 100 years.
 pub const KEEP_MS_MIN: u64 = 1000;
@@ -17,13 +21,16 @@ pub const HELD_PER_REQUEST_MAX: usize = 256;
 /// The name of the legal hold that a restore places, because it loses later holds and cancellations.
 pub const RESTORE_HOLD: &str = "restore";
 
-/// Prevents the erasure of executions and tasks. A hold that lists none covers the whole workspace.
+/// Prevents the erasure of executions and tasks. A hold without IDs or values covers the whole workspace.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct LegalHold {
     pub name: LegalHoldName,
     pub execution_ids: BTreeSet<ExecutionId>,
     pub task_ids: BTreeSet<TaskId>,
+    /// The hold also covers all present and later data that contains one of these values.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub values: BTreeSet<Fingerprint>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -38,7 +45,7 @@ pub enum RetentionChange {
 
 impl LegalHold {
     pub fn covers_workspace(&self) -> bool {
-        self.execution_ids.is_empty() && self.task_ids.is_empty()
+        self.execution_ids.is_empty() && self.task_ids.is_empty() && self.values.is_empty()
     }
 
     pub fn describe_scope(&self) -> String {
@@ -49,7 +56,13 @@ impl LegalHold {
             .execution_ids
             .iter()
             .map(|it| format!("execution {it}"));
-        executions
+        let values = (!self.values.is_empty()).then(|| {
+            let values = count(self.values.len() as u64, "search value");
+            format!("all present and later matches of {values}")
+        });
+        values
+            .into_iter()
+            .chain(executions)
             .chain(self.task_ids.iter().map(|it| format!("task {it}")))
             .collect::<Vec<_>>()
             .join(", ")

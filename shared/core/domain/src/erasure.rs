@@ -57,6 +57,8 @@ pub enum Obstacle {
     Related(AggregateId),
     #[error("only executions, opened tasks, schedules and rejected inbox messages can be erased")]
     NotErasable,
+    #[error("its content is already erased, but its signed tombstone keeps this name")]
+    Tombstone,
 }
 
 impl Obstacle {
@@ -88,6 +90,29 @@ pub fn opened_task(first: &RecordedEvent) -> Option<AggregateId> {
     let task = intent.actor.task?.id;
     (!task.is_implicit())
         .then(|| AggregateId::task(first.subject.aggregate.workspace().clone(), task))
+}
+
+/// Returns the names in an event that its history's tombstone may keep.
+#[expect(
+    clippy::wildcard_enum_match_arm,
+    reason = "the other events are not part of the summary"
+)]
+pub fn tombstone_names(event: &Event) -> Vec<&PrincipalId> {
+    match event {
+        Event::IntentReceived(it) => vec![&it.actor.id],
+        Event::TaskOpened(it) => vec![&it.by.id],
+        Event::ScheduleCreated(it) => vec![&it.by.id],
+        Event::ExecutionApproved(it) => vec![&it.by.id],
+        Event::ExecutionRejected(it) => vec![&it.by.id],
+        Event::StepJudged(it) => {
+            let standing = it.facts.task.iter().filter_map(|it| it.standing.as_ref());
+            standing
+                .flat_map(|it| &it.approvers)
+                .map(|it| &it.id)
+                .collect()
+        }
+        _ => Vec::new(),
+    }
 }
 
 /// Checks a complete history. With `includes_unresolved`, it may still need an operator's attention.
@@ -228,12 +253,8 @@ fn summarize(state: &ExecutionState, events: &[RecordedEvent], now: Timestamp) -
             }
             Event::StepJudged(it) => {
                 verdicts.insert(&it.step_id, it.verdict.verdict);
-                let standing = it.facts.task.iter().filter_map(|it| it.standing.as_ref());
-                summary.approved_by.extend(
-                    standing
-                        .flat_map(|it| &it.approvers)
-                        .map(|it| it.id.clone()),
-                );
+                let approvers = tombstone_names(&recorded.event);
+                summary.approved_by.extend(approvers.into_iter().cloned());
             }
             Event::ExecutionApproved(it) => {
                 summary.approved_by.insert(it.by.id.clone());

@@ -5,11 +5,13 @@ pub mod requests;
 use std::collections::{BTreeMap, BTreeSet};
 
 use contracts::{
+    erasure::{Fingerprint, Target},
     event::Event,
     events::{
         RULES_VERSION,
         workspace::{ErasureCompleted, RetentionChanged},
     },
+    facts::Actor,
     ids::{LegalHoldName, PrincipalId},
     operations::retention::{PlacedLegalHold, RetentionOutput},
     position::Positions,
@@ -43,6 +45,11 @@ pub struct Period {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("legal hold `{0}` not found: `retention show` lists the legal holds")]
 pub struct NotHeld(LegalHoldName);
+
+/// Returns whether a restore made a change. A user with the same name would need a grant, and a restore has none.
+pub fn is_restore(actor: &Actor) -> bool {
+    actor.id.as_str() == RESTORE_ACTOR && actor.grants.is_empty()
+}
 
 impl Retention {
     #[must_use]
@@ -109,9 +116,7 @@ impl Retention {
             }
             RetentionChange::Held(added) => {
                 if added.name.as_str() == RESTORE_HOLD && !self.holds.contains_key(&added.name) {
-                    // A user needs a grant to place a hold, and a restore has none.
-                    self.is_held_by_restore =
-                        event.by.id.as_str() == RESTORE_ACTOR && event.by.grants.is_empty();
+                    self.is_held_by_restore = is_restore(&event.by);
                 }
                 let placed = || PlacedLegalHold {
                     hold: added.clone(),
@@ -129,6 +134,7 @@ impl Retention {
                 } else if !hold.covers_workspace() {
                     hold.execution_ids.extend(&added.execution_ids);
                     hold.task_ids.extend(&added.task_ids);
+                    hold.values.extend(&added.values);
                 }
             }
         }
@@ -154,22 +160,32 @@ impl Retention {
         ))
     }
 
-    /// Returns a hold that covers the whole workspace, or lists this history.
-    pub fn hold_on(&self, history: Option<&AggregateId>) -> Option<&LegalHoldName> {
-        let execution = history.and_then(AggregateId::execution_id);
-        let task = history
-            .filter(|it| it.kind() == AggregateKind::Task)
-            .and_then(|it| it.id().parse().ok());
-        let covers = |hold: &&LegalHold| {
-            hold.covers_workspace()
-                || execution.is_some_and(|it| hold.execution_ids.contains(&it))
-                || task.is_some_and(|it| hold.task_ids.contains(&it))
+    /// Returns a hold that covers the whole workspace, or lists one of the target's histories.
+    pub fn hold_on(&self, target: Target, histories: &[&AggregateId]) -> Option<&LegalHoldName> {
+        let lists = |hold: &LegalHold, history: &AggregateId| {
+            let execution = history.execution_id();
+            let task = (history.kind() == AggregateKind::Task).then(|| history.id().parse());
+            execution.is_some_and(|it| hold.execution_ids.contains(&it))
+                || task.is_some_and(|it| it.is_ok_and(|it| hold.task_ids.contains(&it)))
+        };
+        let is_exempt = |hold: &LegalHold| {
+            self.is_held_by_restore
+                && hold.name.as_str() == RESTORE_HOLD
+                && self.requests.is_repetition(target)
         };
         self.holds
             .values()
             .map(|it| &it.hold)
-            .find(covers)
+            .filter(|hold| !is_exempt(hold))
+            .find(|hold| hold.covers_workspace() || histories.iter().any(|it| lists(hold, it)))
             .map(|it| &it.name)
+    }
+
+    /// Returns each value whose matches are held, with its hold.
+    pub fn held_values(&self) -> impl Iterator<Item = (Fingerprint, &LegalHoldName)> {
+        self.holds
+            .iter()
+            .flat_map(|(name, it)| it.hold.values.iter().map(move |value| (*value, name)))
     }
 
     pub fn view(&self, position: Positions) -> RetentionOutput {

@@ -1,4 +1,5 @@
-//! Masks secrets, and the results of personal accounts, in what readers see. Stored events, decisions and calls to workers are never affected.
+//! Masks secrets, and the results of personal accounts, in what readers see. Stored events, decisions and calls to workers
+//! are never affected.
 //!
 //! * `schema`: the values that a JSON Schema marks as secret
 //! * `credentials`: credentials that are recognizable by their format or field name

@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use contracts::{
-    facts::{Actor, ApprovalRule, Deputy, Eligible},
+    facts::{Actor, ApprovalRule, ApproverList, Deputy, Eligible},
     plan::RiskTier,
 };
 
@@ -68,7 +68,13 @@ pub(crate) fn strictest<'a>(
             .chain(annotations.edit_and_approve)
             .min();
         rule.quorum = rule.quorum.max(annotations.quorum.unwrap_or(1));
-        rule.lists.extend(annotations.approver_list.clone());
+        if let Some(list) = &annotations.approver_list {
+            let deputies = annotations.all_deputies().map(|it| it.who.clone());
+            rule.lists.insert(ApproverList {
+                deputies: deputies.collect(),
+                ..list.clone()
+            });
+        }
         if let Some(approvers) = &annotations.approvers {
             let approvers = approvers.iter().cloned().map(Deputy::always);
             let own = approvers

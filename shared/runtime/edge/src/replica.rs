@@ -30,6 +30,7 @@ pub fn describe(service: &str, session_key: Option<&Seal>) -> ReplicaStatus {
         session_keys: session_key.map_or_else(Vec::new, |it| it.fingerprints().to_vec()),
         channels: None,
         channel_secrets: None,
+        channel_problems: None,
         missing_destinations: None,
         credential_keys: None,
         backup: None,

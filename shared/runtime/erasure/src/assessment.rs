@@ -10,14 +10,17 @@ use contracts::{
 use domain::{
     catalogue::Catalogue,
     erasure::{Erasable, Obstacle, assess},
-    retention::Retention,
+    retention::{Retention, is_restore},
     task::{Task, implicit_id},
 };
 use host::{aggregate::check_rules_version, invariant};
 use journal::{
     Journal,
     history::{LoadError, ReadConsistency},
+    inbox::InboxRejection,
 };
+
+use crate::search::held::HeldValues;
 
 /// Where the verifier's backlog begins. It releases unused budget reservations after an execution has finished.
 pub type Unprocessed = BTreeMap<StreamId, u64>;
@@ -65,7 +68,10 @@ impl Assessor<'_> {
         includes_unresolved: bool,
     ) -> Result<Vec<Assessment>, LoadError> {
         let shared = match Target::of(root) {
-            Some(_) => members.iter().find_map(|it| self.hold_on(Some(it))),
+            Some(target) => {
+                let hold = self.retention.hold_on(target, members);
+                hold.cloned().map(Obstacle::LegalHold)
+            }
             None => Some(Obstacle::NotErasable),
         };
         let mut assessed = Vec::new();
@@ -89,12 +95,16 @@ impl Assessor<'_> {
         Ok(assessed)
     }
 
-    /// `None` represents a rejected inbox message.
-    pub fn hold_on(&self, history: Option<&AggregateId>) -> Option<Obstacle> {
+    pub fn hold_on_message(&self, sequence: u64, rejection: &InboxRejection) -> Option<Obstacle> {
         self.retention
-            .hold_on(history)
+            .hold_on(Target::Message(sequence), &[])
+            .or_else(|| self.held_values().hold_on_rejection(rejection))
             .cloned()
             .map(Obstacle::LegalHold)
+    }
+
+    fn held_values(&self) -> HeldValues<'_> {
+        HeldValues::new(self.workspace, self.retention.held_values())
     }
 
     pub fn lapse(&self, request: &ErasureRequested) -> Option<Obstacle> {
@@ -118,6 +128,10 @@ impl Assessor<'_> {
             loaded => loaded?.into_iter().unzip(),
         };
         events.iter().try_for_each(check_rules_version)?;
+        let held = self.held_values();
+        if let Some(hold) = events.iter().find_map(|it| held.hold_on_event(it)) {
+            return Ok(Err(Obstacle::LegalHold(hold.clone())));
+        }
         let is_unprocessed = positions.last().is_some_and(|last| {
             self.unprocessed
                 .get(&last.stream)
@@ -172,6 +186,9 @@ pub fn has_lapsed(
     workspace: &WorkspaceId,
     request: &ErasureRequested,
 ) -> bool {
+    if is_restore(&request.by) {
+        return false;
+    }
     let principals = catalogue.principals();
     principals.is_revoked(workspace, &request.by)
         || principals.has_lost(workspace, &request.by, Grant::ErasureRequest.as_str())

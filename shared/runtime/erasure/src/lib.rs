@@ -5,7 +5,7 @@
 //! * [`planner`], [`outcome`]: the decision on each candidate; [`record`]: the resulting records and tombstones
 //! * [`scan`], [`plan`], [`signed`]: an offline erasure, which covers the whole log
 //! * [`timing`]: when the projector erases; [`receipt`]: the proof of a completed request
-//! * [`list`]: everything that was ever erased
+//! * [`list`]: everything that was ever erased; [`repetition`]: what a restore must erase again
 
 pub mod assessment;
 pub mod list;
@@ -14,6 +14,7 @@ pub mod plan;
 pub mod planner;
 pub mod receipt;
 pub mod record;
+pub mod repetition;
 pub mod rules;
 pub mod scan;
 pub mod search;

@@ -26,6 +26,9 @@ pub struct Outcome {
     pub absent: u64,
     /// The number of histories and messages that were already unreadable, and whose bytes are also deleted.
     pub hidden: u64,
+    /// The number of requested targets that are erased.
+    #[serde(skip)]
+    pub fulfilled: u64,
 }
 
 #[derive(Debug, Clone, Serialize)]

@@ -3,6 +3,7 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use contracts::{ids::WorkspaceId, record::Head, subject::AggregateId, time::Timestamp};
+use domain::erasure::Obstacle;
 use journal::{Journal, erased::Hidden};
 
 use crate::{
@@ -11,6 +12,7 @@ use crate::{
     planner::{Batch, Member, Planner},
     rules,
     scan::{Group, Scan},
+    search::Match,
     selection::Selection,
 };
 
@@ -72,6 +74,8 @@ impl Plan {
                 now,
             };
             let batches = plan_workspace(selection, assessor, &groups, &mut outcome).await?;
+            let fulfilled = batches.iter().map(|it| it.fulfilled.len() as u64);
+            outcome.fulfilled += fulfilled.sum::<u64>();
             workspaces.insert(
                 workspace.clone(),
                 Changes {
@@ -87,6 +91,7 @@ impl Plan {
         outcome
             .skipped
             .extend(erased.map(|it| Item::of(it, "already erased")));
+        outcome.kept.extend(matching_tombstones(&scan, selection));
         let repeated = selection
             .repeated
             .targets
@@ -111,6 +116,23 @@ impl Plan {
     pub fn changes_nothing(&self) -> bool {
         self.hidden.erasures.is_empty() && self.workspaces.values().all(|it| it.batches.is_empty())
     }
+}
+
+fn matching_tombstones(scan: &Scan, selection: &Selection) -> Vec<Item> {
+    let mut items = Vec::new();
+    for (aggregate, history) in &scan.histories {
+        if let Some(found) = &history.found
+            && history.is_erased
+            && found.kind == Match::Whole
+            && selection.includes(aggregate.workspace())
+        {
+            items.push(Item {
+                found: Some(found.to_string()),
+                ..Item::of(aggregate, Obstacle::Tombstone.to_string())
+            });
+        }
+    }
+    items
 }
 
 async fn plan_workspace(

@@ -109,7 +109,8 @@ impl<'a> Planner<'a> {
             };
             match result {
                 Err(obstacle) => self.keep(item(obstacle.to_string()), is_postponed),
-                Ok(erasable) => {
+                Ok(mut erasable) => {
+                    self.selector.omit_names(history, &mut erasable.summary);
                     let reason = if history == root {
                         cause.text.clone()
                     } else {
@@ -140,7 +141,7 @@ impl<'a> Planner<'a> {
             found: found.as_ref().map(ToString::to_string),
         };
         if let Some(cause) = self.select(&candidate, false, item) {
-            match self.assessor.hold_on(None) {
+            match self.assessor.hold_on_message(sequence, rejection) {
                 Some(hold) => self.keep(item(&hold.to_string()), cause.is_age),
                 None => self
                     .erase(item(&cause.text), &candidate, &cause)

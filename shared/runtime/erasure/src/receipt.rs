@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 
 use contracts::{
     canonical::Digest,
-    erasure::Target,
+    erasure::{Fingerprint, Remainder, Target},
     event::Event,
     ids::{ErasureName, PrincipalId, WorkspaceId},
     operations::erasure::ErasureRequest,
@@ -34,6 +34,12 @@ pub struct Receipt {
     /// The requested targets that are pending, or were withdrawn.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub not_erased: BTreeSet<Target>,
+    /// The number of requesters and approvers that the targets' tombstones omit. They keep all other names.
+    #[serde(default)]
+    pub omitted_names: u64,
+    /// Where the requester's last search found the values, apart from the targets. Absent if there was no search.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub remains: Option<Vec<Remainder>>,
     /// The hashes of the `policy.erasure.recorded` events that fulfilled the request.
     pub records: Vec<Digest>,
 }
@@ -72,12 +78,16 @@ impl Receipt {
         let mut not_erased = BTreeSet::<Target>::new();
         let mut deleting = BTreeSet::new();
         let mut completed_at = None;
+        let mut names = BTreeSet::<Fingerprint>::new();
+        let mut remains = None;
         for recorded in history {
             if let Event::ErasureRequested(event) = &recorded.event
                 && event.name == request.name
             {
                 pending.extend(&event.targets);
                 not_erased.extend(&event.targets);
+                names.extend(&event.names);
+                remains = event.remains.as_ref().or(remains);
             } else if let Event::ErasureCancelled(event) = &recorded.event
                 && event.name == request.name
             {
@@ -114,6 +124,8 @@ impl Receipt {
             completed_at: completed_at?,
             targets,
             not_erased,
+            omitted_names: names.len() as u64,
+            remains: remains.cloned(),
             records,
         })
     }

@@ -47,7 +47,7 @@ pub(super) struct History {
     pub is_erased: bool,
     /// The history that this one can only be erased with: an execution's opened task, or an incident's execution.
     pub parent: Option<AggregateId>,
-    /// The best match of the search.
+    /// The best match of the search, in the events or in the tombstone.
     pub found: Option<Found>,
 }
 
@@ -121,8 +121,7 @@ impl Scan {
             });
         self.erased.observe(entry);
         let best = history.found.as_ref().map(|it| it.kind);
-        if !history.is_erased
-            && best != Some(Match::Whole)
+        if best != Some(Match::Whole)
             && let Some(found) = search.in_entry(entry)
             && Some(found.kind) > best
         {

@@ -2,6 +2,7 @@
 
 mod decoding;
 pub mod filter;
+pub mod held;
 mod texts;
 
 use std::{
@@ -9,15 +10,19 @@ use std::{
     str::FromStr,
 };
 
+use contracts::{
+    erasure::Fingerprint,
+    ids::{PrincipalId, WorkspaceId},
+    operations::erasure::VALUES_MAX,
+};
 use journal::{
     inbox::InboxRejection,
     stored::{Entry, Raw},
 };
-
-use serde_json::{Value, json};
+use serde_json::Value;
 use unicode_normalization::UnicodeNormalization as _;
 
-use self::texts::{Scope, TextKind};
+use self::texts::{RejectedMessage, Scope, TextKind};
 
 const CHARS_MAX: usize = 256;
 
@@ -79,25 +84,54 @@ impl FromStr for SearchValue {
     }
 }
 
+/// Why the field `containing` of an operation is invalid.
+pub struct InvalidValues {
+    pub path: String,
+    pub message: String,
+}
+
 impl Search {
-    /// Returns the indexes of the values that `find` finds on their own.
-    pub fn matching_values(
-        &self,
-        find: impl Fn(&Self) -> Option<Found>,
-    ) -> impl Iterator<Item = u32> {
-        (0..).zip(&self.values).filter_map(move |(index, value)| {
-            find(&Self {
-                values: vec![value.clone()],
-                includes_partial: self.includes_partial,
+    /// Parses the field `containing` of an operation.
+    pub fn parse(values: &[String]) -> Result<Self, InvalidValues> {
+        if !(1..=VALUES_MAX).contains(&values.len()) {
+            return Err(InvalidValues {
+                path: "/containing".to_owned(),
+                message: format!("must have 1 to {VALUES_MAX} values"),
+            });
+        }
+        let parsed = values.iter().enumerate().map(|(index, it)| {
+            it.parse().map_err(|message| InvalidValues {
+                path: format!("/containing/{index}"),
+                message,
             })
-            .map(|_| index)
+        });
+        Ok(Self {
+            values: parsed.collect::<Result<_, _>>()?,
+            includes_partial: false,
         })
     }
 
-    /// Returns the best match in an event.
+    /// Returns the indexes of the values that match on their own.
+    pub fn matching_values(&self, matches: impl Fn(&Self) -> bool) -> impl Iterator<Item = u32> {
+        (0..).zip(&self.values).filter_map(move |(index, value)| {
+            matches(&Self {
+                values: vec![value.clone()],
+                includes_partial: self.includes_partial,
+            })
+            .then_some(index)
+        })
+    }
+
+    /// Returns the best match in an event, or in the names of a tombstone.
     pub fn in_entry(&self, entry: &Entry) -> Option<Found> {
-        let found = self.in_event(entry)?;
-        let event = entry.raw.subject.splitn(7, '.').last()?;
+        if self.values.is_empty() {
+            return None;
+        }
+        let found = texts::in_entry(entry, &mut |kind, text| self.find(kind, text))?;
+        let event = match entry.stub() {
+            Some(_) => "tombstone",
+            None => entry.raw.subject.splitn(7, '.').last()?,
+        };
         Some(Found {
             location: format!("{event}{}", found.location),
             ..found
@@ -109,29 +143,22 @@ impl Search {
         if self.values.is_empty() {
             return None;
         }
-        let payload = rejection.decoded_payload();
-        let payload = decoding::utf16(&payload).map_or(payload, String::into_bytes);
-        let found = self
-            .in_text(&String::from_utf8_lossy(&payload))
-            .map(|it| Found {
-                // A binary format has no word boundaries.
-                kind: if str::from_utf8(&payload).is_ok() {
-                    it.kind
-                } else {
-                    Match::Whole
-                },
-                ..it.below(&"payload")
-            });
-        found.max(
-            self.in_json(&json!({ "headers": rejection.headers, "problem": rejection.problem })),
-        )
+        let message = RejectedMessage::of(rejection);
+        let found = self.in_text(&message.payload).map(|it| Found {
+            kind: if message.is_binary {
+                Match::Whole
+            } else {
+                it.kind
+            },
+            ..it.below(&"payload")
+        });
+        found.max(self.in_json(&message.fields))
     }
 
-    fn in_event(&self, entry: &Entry) -> Option<Found> {
-        if self.values.is_empty() {
-            return None;
-        }
-        texts::in_event(entry, &mut |kind, text| self.find(kind, text))
+    /// Returns whether a person's name is a whole match.
+    pub fn matches_name(&self, name: &PrincipalId) -> bool {
+        self.find(TextKind::Name, name.as_str())
+            .is_some_and(|it| it.kind == Match::Whole)
     }
 
     pub fn in_message(&self, raw: &Raw) -> Option<Found> {
@@ -180,6 +207,10 @@ impl Search {
 }
 
 impl SearchValue {
+    pub fn fingerprint(&self, workspace: &WorkspaceId) -> Fingerprint {
+        Fingerprint::of(workspace, &self.0)
+    }
+
     const fn is_short(&self) -> bool {
         self.0.len() < BYTES_MIN
     }
@@ -188,30 +219,34 @@ impl SearchValue {
         if self.is_short() {
             return None;
         }
-        let (leading, trailing) = if self.0.contains('@') {
-            ("-'’._+", "-.")
-        } else {
-            ("-'’", "-")
-        };
         let matches = text.match_indices(&self.0).map(|(at, value)| {
-            let before = text.split_at(at).0;
-            let after = text.split_at(at + value.len()).1;
-            let is_partial = (value.starts_with(is_letter)
-                && continues(before.chars().rev(), leading))
-                || (value.ends_with(is_letter) && continues(after.chars(), trailing));
             let start = text.floor_char_boundary(at.saturating_sub(CONTEXT_BYTES));
             let end = text.ceil_char_boundary(at + value.len() + CONTEXT_BYTES);
             Found {
-                kind: if is_partial {
-                    Match::Partial
-                } else {
-                    Match::Whole
-                },
+                kind: match_kind(text, at, value),
                 location: String::new(),
                 excerpt: text.get(start..end).unwrap_or(value).to_owned(),
             }
         });
         matches.max()
+    }
+}
+
+/// Classifies a `value` that occurs in `text` at the offset `at`.
+fn match_kind(text: &str, at: usize, value: &str) -> Match {
+    let (leading, trailing) = if value.contains('@') {
+        ("-'’._+", "-.")
+    } else {
+        ("-'’", "-")
+    };
+    let before = text.split_at(at).0;
+    let after = text.split_at(at + value.len()).1;
+    let is_partial = (value.starts_with(is_letter) && continues(before.chars().rev(), leading))
+        || (value.ends_with(is_letter) && continues(after.chars(), trailing));
+    if is_partial {
+        Match::Partial
+    } else {
+        Match::Whole
     }
 }
 
@@ -256,9 +291,11 @@ fn normalize(text: &str) -> String {
 #[cfg(test)]
 mod tests {
     use contracts::canonical::Digest;
+    use serde_json::json;
 
     use super::{
         filter::{FilterBuilder, FilterKey, Probe},
+        held::HeldValues,
         *,
     };
 
@@ -270,6 +307,14 @@ mod tests {
             None
         });
         Probe::new(&key, search).may_match(&builder.finish())
+    }
+
+    fn is_held(search: &Search, payload: &Value) -> bool {
+        let workspace = WorkspaceId::global();
+        let name = "case-1".parse().unwrap();
+        let values = search.values.iter();
+        let held = values.map(|it| (it.fingerprint(&workspace), &name));
+        HeldValues::new(&workspace, held).in_json(payload).is_some()
     }
 
     #[test]
@@ -290,6 +335,7 @@ mod tests {
             };
             assert_eq!(search.in_json(&payload).is_some(), is_found, "{payload}");
             assert_eq!(is_candidate(&search, &payload), is_found, "{payload}");
+            assert_eq!(is_held(&search, &payload), is_found, "{payload}");
         }
     }
 
@@ -367,6 +413,11 @@ mod tests {
             assert_eq!(
                 is_candidate(&search, &json!(text)),
                 expected.is_some(),
+                "{value} in {text}"
+            );
+            assert_eq!(
+                is_held(&search, &json!(text)),
+                expected == whole,
                 "{value} in {text}"
             );
         }

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use contracts::{
-    erasure::{Basis, Target},
+    erasure::{Basis, ErasedSummary, Fingerprint, Target},
     events::workspace::ErasureRequested,
     hold::REASON_CHARS_MAX,
     ids::WorkspaceId,
@@ -168,6 +168,17 @@ impl<'a> Selector<'a> {
             .filter(|it| candidate.existed_at(it.requested_at))
     }
 
+    /// Removes the names whose erasure is or was requested from a new tombstone.
+    pub fn omit_names(&self, history: &AggregateId, summary: &mut ErasedSummary) {
+        let requests = &self.assessor.retention.requests;
+        let created_at = summary.created_at;
+        summary.omit_names(|name| {
+            requests.omits(&Fingerprint::of_name(history.workspace(), name), created_at)
+                || self.selection.search.matches_name(name)
+                || self.selection.repeated.has_omitted(history, name)
+        });
+    }
+
     /// Returns `None` if the candidate is not selected, regardless of its workspace.
     pub fn cause(&self, candidate: &Candidate<'_>) -> Option<Cause> {
         let selection = self.selection;
@@ -247,10 +258,7 @@ impl<'a> Selector<'a> {
             .get(&key)
             .filter(|it| candidate.existed_at(it.time))?;
         let mut cause = self.by_operator("erased before the restore");
-        let original = format!(
-            "; first erased at {} by {}: {}",
-            origin.time, origin.erased_by, origin.reason
-        );
+        let original = format!("; {origin}");
         cause
             .attribution
             .reason

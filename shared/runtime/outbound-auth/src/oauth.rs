@@ -4,6 +4,7 @@
 
 mod endpoint;
 mod refresh;
+pub mod request;
 
 use std::{
     collections::BTreeMap,

@@ -220,10 +220,9 @@ impl Tasks {
             at,
         } = verdict;
         let has_votes = |approval: &StandingApproval| {
-            approval
-                .approvers
-                .iter()
-                .all(|it| self.votes.contains(&(approval.id, it.id.clone())))
+            let has_vote = |name: PrincipalId| self.votes.contains(&(approval.id, name));
+            let mut approvers = approval.approvers.iter();
+            approvers.all(|it| has_vote(it.id.clone()) || has_vote(PrincipalId::omitted()))
         };
         if self.is_settled(*at) && !facts.standing.iter().all(has_votes) {
             return Err(mismatch(

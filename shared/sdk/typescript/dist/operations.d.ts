@@ -1097,7 +1097,7 @@ export interface ErasureCandidate {
     executions: number;
     /** The location and surroundings of a search value. Secrets are not masked. */
     found?: string;
-    /** The target, or the kind and ID of data that can never be erased. */
+    /** The target, or the kind and ID of data that cannot be erased, such as a tombstone or the access log. */
     id: string;
     /** True if the value is only part of a longer word, which may identify someone else. */
     isPartial?: boolean;
@@ -1136,9 +1136,18 @@ export interface ErasurePreviewOutput {
     items: ErasureCandidate[];
     /** The indexes in `containing` of the values that this page found. */
     matchedValues?: number[];
+    /** The matching requesters and approvers on this page. Pass them to `erasure.request`. */
+    names?: string[];
     nextCursor?: string;
     /** An opaque log position. Pass it back unchanged; do not parse or compare it. */
     position?: string;
+}
+/** The prefix of a search result's ID. */
+export type RemainderKind = "execution" | "task" | "schedule" | "message" | "incident" | "tombstone" | "principal" | "policy" | "skill" | "hold" | "budget" | "access";
+/** The number of search results of one kind that a request does not erase. Their IDs can contain the values. */
+export interface Remainder {
+    count: number;
+    kind: RemainderKind;
 }
 /**
  * `controlPlane.erasure.request`: Requests an erasure, or extends the pending request with this name. By default, the
@@ -1148,8 +1157,12 @@ export interface ErasureRequestInput {
     /** Whether to erase executions that have an unknown outcome or an open incident. */
     includeUnresolved?: boolean;
     name: string;
+    /** The requesters and approvers that tombstones must omit. Only their fingerprints are stored. */
+    names?: string[];
     /** Kept permanently, like the name, so it must not identify the data subject. */
     reason: string;
+    /** The search results that are not requested, for the receipt. */
+    remains?: Remainder[];
     targets: string[];
 }
 export interface ErasureRequestOutput {
@@ -2330,6 +2343,11 @@ export interface BackupReport {
     replacedAt?: string;
     state: BackupState;
 }
+export interface ChannelProblem {
+    /** Whether the channel receives no messages. */
+    isOutage: boolean;
+    text: string;
+}
 export type ToolState = "starting" | "running" | "standby" | "differs" | "failed" | "needs_sign_in" | "changed" | "not_installed";
 export interface ToolStatus {
     /** Why the tool is not running, or would not start again. */
@@ -2349,6 +2367,8 @@ export interface ReplicaStatus {
     apiFailure?: string;
     /** Set only for a projector. */
     backup?: BackupReport;
+    /** What keeps running channels from receiving messages or replying. */
+    channelProblems?: Record<string, ChannelProblem[]>;
     /** A fingerprint of the secrets of each running channel. It is keyed with the session key. */
     channelSecrets?: Record<string, string>;
     /** The applied channels. Set only for a gateway that has a copy of this workspace's project. */
@@ -3169,6 +3189,8 @@ export interface Deputy {
 }
 /** The approvers that one policy lists. */
 export interface ApproverList {
+    /** Those whom the same policy accepts only as deputies. */
+    deputies?: Eligible[];
     others?: Eligible[];
     /** Names from the bundle's `teams`. */
     teams?: string[];
@@ -3676,7 +3698,13 @@ export interface PrincipalRotateOutput {
 }
 /** `controlPlane.retention.get`: Returns the retention period and the legal holds. Not in the reference contract. */
 export type RetentionGetInput = Record<string, unknown>;
-/** Prevents the erasure of executions and tasks. A hold that lists none covers the whole workspace. */
+/** The length and hash of a normalized value. Someone who guesses the value can confirm the guess. */
+export interface Fingerprint {
+    bytes: number;
+    /** The SHA-256 hash of the workspace and the value. */
+    hash: string;
+}
+/** Prevents the erasure of executions and tasks. A hold without IDs or values covers the whole workspace. */
 export interface PlacedLegalHold {
     executionIds: string[];
     name: string;
@@ -3684,6 +3712,8 @@ export interface PlacedLegalHold {
     placedBy: string;
     reason?: string;
     taskIds: string[];
+    /** The hold also covers all present and later data that contains one of these values. */
+    values?: Fingerprint[];
 }
 export interface RetentionGetOutput {
     /** The earliest deadline for deleting the bytes of erased data. Omitted if none remain. */
@@ -3697,10 +3727,15 @@ export interface RetentionGetOutput {
     position?: string;
 }
 /**
- * `controlPlane.retention.hold`: Places a legal hold, or extends the one with this name. Without IDs, it covers the
- * whole workspace. Not in the reference contract.
+ * `controlPlane.retention.hold`: Places a legal hold, or extends the one with this name. Without IDs or values, it
+ * covers the whole workspace. Not in the reference contract.
  */
 export interface RetentionHoldInput {
+    /**
+     * Values that identify a person. The hold covers all present and later data in which `erasure.preview` finds one as a
+     * whole word, and stores only their fingerprints. Also requires `evidence.read` and `execution.read`.
+     */
+    containing?: string[];
     executionIds?: string[];
     name: string;
     reason?: string;

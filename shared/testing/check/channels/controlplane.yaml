@@ -6,6 +6,7 @@ tools:
     overrides:
       customer: { labels: [personal] }
       refund: { amount: { defaultCurrency: EUR }, timeoutMs: 20000 }
+  notes: { openapi: shop.yaml, url: STAND_IN/shop, personal: { header: X-Key } }
 rules:
   - deny: shop/order
     when: { id: closed }
@@ -30,6 +31,7 @@ channels:
       - { match: "customer {id}", call: shop/customer }
       - { match: "find {id:text}", call: shop/order, reply: "It is {body.found}", public: true }
       - { match: "touch {id}", call: shop/order, reply: false }
+      - { match: "note {id}", call: notes/order }
       - { match: "book {id}", playbook: book }
       - { match: "misquote {id}", playbook: misquote }
       - { match: "start {id}", playbook: start }

@@ -29,6 +29,7 @@ class StandIn:
         self.refunds: list[Json] = []
         self.bookings: set[str] = set()
         self.missing = {"missing"}
+        self.is_token_revoked = False
         # The next post or refund that contains one of these texts gets the status that its function returns.
         self.traps: dict[str, Callable[[], int]] = {}
         self.sockets: queue.Queue[Any] = queue.Queue()
@@ -101,8 +102,12 @@ class StandIn:
             return 200, {"choices": [{"message": {"content": json.dumps({"plan": {"steps": PLAN}})}}]}
         if path == f"/bot{TOKEN}/getMe":
             return 200, {"ok": True, "result": {"id": 1, "is_bot": True, "username": "shop_bot"}}
-        if not is_authentic(path, headers, text):
+        if self.is_token_revoked and path == "/auth.test":
+            return 200, {"ok": False, "error": "token_revoked"}
+        if self.is_token_revoked or not is_authentic(path, headers, text):
             return 401, {"message": "wrong token"}
+        if path in ("/auth.test", "/rate_limit", "/me"):
+            return 200, {"ok": True}
         if path == "/apps.connections.open":
             return 200, {"ok": True, "url": self.socket_url}
         status = self.status(text)

@@ -23,7 +23,7 @@ import office_project
 from debian import program
 from harness import BINARIES, ROOT, Failed, expect
 from network import free_port
-from office_project import APPROVERS, GRANTS, PEOPLE, RULES, Json
+from office_project import APPROVERS, BOARD, GRANTS, PEOPLE, RULES, Json
 from tools import PARTS, WITHIN_S, Check
 
 T = TypeVar("T")
@@ -52,14 +52,17 @@ def post(url: str, body: Json | bytes, headers: dict[str, str] | None = None) ->
 
 
 class Provider(BaseHTTPRequestHandler):
-    """Accepts the channel's replies, and records the calls to the connected API."""
+    """Accepts the channel's replies and the notifications, and records the calls to the connected API."""
 
     record: Path
     # The last reply in each chat.
     replies: ClassVar[dict[str, str]] = {}
+    # Every message, with its chat. A notification has none.
+    messages: ClassVar[list[tuple[str | None, str]]] = []
 
     def do_POST(self) -> None:
         message = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
+        self.messages.append((message.get("chat_id") and str(message["chat_id"]), json.dumps(message)))
         if "text" in message:
             self.replies[str(message["chat_id"])] = message["text"]
         self.accept()
@@ -87,6 +90,8 @@ class Deployment(Check, abc.ABC):
         super().__init__(binaries, root)
         self.scratch = root
         self.tokens: dict[str, str] = {}
+        # The views cost time for as long as their subscriber exists, but the broker gets its users only at the start.
+        self.has_board = False
         self.pip(PARTS / "requirements.txt")
         self.pip(ROOT / "shared/sdk/requirements.txt", target="sdk")
         self.pip(ROOT / "deploy/demo/clients/requirements.txt", target="events")
@@ -129,6 +134,8 @@ class Deployment(Check, abc.ABC):
         self.add_user("host", ["agent-host"], *options)
         for name in PEOPLE:
             self.add_user(name, ["submitter", "agent-host"], *GRANTS.get(name, []), *options)
+        if self.has_board:
+            self.add_user(BOARD, ["dashboard"], *options)
         for name in itertools.chain(*APPROVERS.values()):
             self.add_user(name, ["team-approver"], *options)
 
@@ -293,6 +300,8 @@ class Services(Deployment):
         self.command("policy", "activate", str(policy))
         self.command("hook", "install", "--publisher", "platform")
         self.start_runners()
+        settings = self.settings("notifier") | {"PROJECT": "controlplane.yaml", "WORKSPACE": WORKSPACE}
+        self.listen("notifier", ["controlplane", "service", "notifier"], **settings)
         expect(not self.edit(RULES), "one administrator lowered a risk")
         self.run(*self.apply(), "--context", self.context("second"))
         shutil.copytree(self.checkout, self.root, dirs_exist_ok=True)

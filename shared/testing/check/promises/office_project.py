@@ -16,6 +16,8 @@ APPROVERS = {"editors": ["eve"], "lawyers": ["olga"]}
 # Like a group of an identity provider, this grant puts its holder in a team.
 GRANTS = {"tom": ["--grant=team.temps"]}
 AGENT = "assistant"
+# It subscribes to the views on NATS.
+BOARD = "board"
 CHANNEL_SECRET = "the-secret-of-the-chat"
 # A server's tool, an in-process one and a coding agent's. Each has the argument `paths`.
 TOOLS = ["office/save", "desk/save", "coding/edit"]
@@ -62,6 +64,7 @@ def create(folder: Path) -> None:
     manifest = BANK | {"skill": skill, "metadata": {"actions": actions}}
     (folder / "desk.skill.json").write_text(json.dumps(manifest))
     (folder / "secret").write_text(CHANNEL_SECRET)
+    (folder / "notices.secret").write_text("whsec_" + "A" * 32)
 
 
 def write(folder: Path, chat_url: str, rules: list[Json], tools: Json | None = None) -> None:
@@ -82,6 +85,8 @@ def write(folder: Path, chat_url: str, rules: list[Json], tools: Json | None = N
         "sessions": "shared",
     }
     cellar = office | {"command": ["sh", "-c", 'test ! -e cellar.broken && exec "$0" "$1"', *office["command"]]}
+    notices = {"kind": "webhook", "url": f"{chat_url}/notices", "secretFile": "notices.secret", "private": True,
+               "on": ["approval.waits", "execution.failed", "incident.raised"]}  # fmt: skip
     project = {
         "tools": {"office": office, "annex": office, "cellar": cellar, "desk": {"imported": "desk.skill.json"}}
         | (tools or {}),
@@ -89,6 +94,7 @@ def write(folder: Path, chat_url: str, rules: list[Json], tools: Json | None = N
         "teams": {"contractors": ["gus", "group:temps"]} | APPROVERS,
         "agents": [AGENT],
         "channels": {"chat": chat},
+        "notifications": {"desk": notices},
     }
     (folder / "next.yaml").write_text(json.dumps(project, indent=1))
     (folder / "next.yaml").replace(folder / "controlplane.yaml")

@@ -3,19 +3,22 @@
 import contextlib
 import re
 import subprocess
+import traceback
 from collections.abc import Iterable
 from dataclasses import replace
 from functools import partial
 
 from call_promises import is_held, run_approved
-from deployments import until
+from deployments import Provider, until
 from harness import Failed
+from office_project import BOARD
 from readers import Reader, roles
 from table import ENDED, Call, Case, Table
 from tools import WITHIN_S
 
 # The grant `execution.read` covers error messages, and a request's description, such as a chat message.
 STATUS_TEXTS = re.compile(r"(?:\"(?:save|tag)|no such table in) /\S+?\.txt")
+REJECTION = re.compile(r"\b401\b|UNAUTHENTICATED|revoked|[Aa]uthoriz")
 
 
 def only_the_audience_reads(table: Table) -> None:
@@ -31,7 +34,8 @@ def only_the_audience_reads(table: Table) -> None:
     calls = table.prepare(Case("pia", "data/private", "assist"), Case("pia", "data/broken", "autonomous", tool="tag"))
     table.send(calls)
     waiting = [it for it in calls if it.case.verdict == "assist"]
-    search(table, calls, outsiders)
+    search(table, waiting, outsiders)
+    search_views(table, calls)
     for call in waiting:
         table.compare(call, "whether its approver reads it while it waits", reads(table, call, "eve"), True)
         table.vote(call, by="eve")
@@ -40,6 +44,9 @@ def only_the_audience_reads(table: Table) -> None:
     for call in calls:
         table.compare(call, "whether its requester reads it", reads(table, call, "pia"), True)
     search(table, calls, outsiders, has_ended=True)
+    search_views(table, calls)
+    site.command("user", "revoke", BOARD)
+    search_messages(table, calls)
 
     [all_events] = [lines for it, lines in feeds.items() if it.person == "a-viewer"]
     until(lambda: all(it.execution in "".join(all_events) for it in calls), "the feed to have each call")
@@ -68,9 +75,31 @@ def search(table: Table, calls: list[Call], readers: list[Reader], *, has_ended:
                 is_found = call.execution in found and call.name not in found
                 table.compare(call, f"whether {reader.person} finds it by a hidden value", is_found, False)
                 find_markers(table, calls, reader, [("a search", found)])
+        if has_ended:
+            find_markers(table, calls, reader, reader.call_tools(identifiers))
         command = ["controlplane", "--context", table.site.context(reader.person), "log"]
         log = subprocess.run(command, env=table.site.env, capture_output=True, text=True, timeout=WITHIN_S, check=False)
         find_markers(table, calls, reader, [("`log`", log.stdout + log.stderr)])
+
+
+def search_views(table: Table, calls: list[Call]) -> None:
+    board = Reader(table.site, BOARD)
+    views = board.subscribe(lambda received: all(it.execution in received for it in calls))
+    find_markers(table, calls, board, [("a view on NATS", views)])
+
+
+def search_messages(table: Table, calls: list[Call]) -> None:
+    """Only the chat that a call came from may have its marker. A notification reports its status."""
+
+    def notices() -> str:
+        return "".join(text for chat, text in Provider.messages if not chat)
+
+    reported = [it for it in calls if it.case.verdict == "assist"]
+    until(lambda: all(it.execution in notices() for it in reported), "a notification for each approval")
+    for call in calls:
+        table.compare(call, "whether a notification has it", call.name in STATUS_TEXTS.sub("", notices()), False)
+        chats = {chat for chat, text in Provider.messages if chat and call.name in text}
+        table.compare(call, "the other chats that have it", chats - {str(call.request.number)}, set())
 
 
 def find_markers(table: Table, calls: list[Call], reader: Reader, responses: Iterable[tuple[str, str]]) -> None:
@@ -104,9 +133,12 @@ def nothing_after_removal(table: Table) -> None:
     for call in later:
         route = table.routes[call.route]
         route.reusing.add("rex")
-        # Each client library has its own error for a rejected credential.
-        with contextlib.suppress(Exception):
+        try:
             route.send(call.request)
+        except Exception as error:
+            # Each client library has its own type of error.
+            described = "".join(traceback.format_exception(error))
+            table.compare(call, f"whether `{error!r}` is a rejection", bool(REJECTION.search(described)), True)
     # These calls arrive after his on each route.
     table.check(Case("ann", "data/drafts", "autonomous"))
     for call in later:

@@ -1,9 +1,10 @@
-"""Requests everything that the API describes, as one person. A new operation is included without a change here."""
+"""Requests everything that the API and the MCP server describe, as one person. That includes any new operation."""
 
+import asyncio
 import contextlib
 import json
 import threading
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from functools import cached_property
 from http.client import HTTPException
 from typing import Any
@@ -11,9 +12,10 @@ from urllib.error import HTTPError
 from urllib.parse import urlencode
 from urllib.request import Request, urlopen
 
-from deployments import Deployment, until
-from harness import ROOT
+from deployments import WORKSPACE, Deployment, until
+from harness import ROOT, expect
 from office_project import Json
+from routes import McpWithToken, NatsEvent
 from tools import WITHIN_S
 
 API = json.loads((ROOT / "schemas/http/openapi.json").read_text())
@@ -90,6 +92,33 @@ class Reader:
             fields = input_fields(path.removeprefix("/v1/"))
             if "get" not in methods and "executionId" in fields:
                 yield from self.fetch(path, path, {name: it for name, it in known.items() if name in fields})
+
+    def call_tools(self, known: list[dict[str, str]]) -> list[tuple[str, str]]:
+        """Calls each of the control plane's own MCP tools that accepts an execution."""
+
+        async def call() -> list[tuple[str, str]]:
+            async with McpWithToken(self.site).connect(self.person, 0) as client:
+                tools = (await client.list_tools()).tools
+                own = [it.name for it in tools if "executionId" in it.input_schema.get("properties", {})]
+                expect(own, "no MCP tool accepts an execution", str(tools))
+                return [(name, str(await client.call_tool(name, {"executionId": it["executionId"]})))
+                        for name in own for it in known]  # fmt: skip
+
+        return asyncio.run(call()) if "intent.submit" in self.grants else []
+
+    def subscribe(self, has_enough: Callable[[str], bool]) -> str:
+        """Returns the views that this person receives on NATS."""
+
+        async def receive() -> str:
+            async with NatsEvent(self.site).connect(self.person) as broker, asyncio.timeout(WITHIN_S):
+                views = await broker.subscribe(f"cp.view.{WORKSPACE}.{self.person}.>")
+                latest: dict[str, str] = {}
+                while not has_enough("".join(latest.values())) or not {"approvals", "totals"} <= latest.keys():
+                    message = await views.next_msg(WITHIN_S)
+                    latest[message.subject.rpartition(".")[2]] = message.data.decode()
+                return "".join(latest.values())
+
+        return asyncio.run(receive())
 
     def follow(self) -> list[str]:
         """Returns a list that receives the lines of the workspace's feeds."""

@@ -1,15 +1,21 @@
 //! Finds a data subject's data, for an erasure or a legal hold.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use client::{api::Api, failure::Failure};
 use contracts::{
+    ids::PrincipalId,
     operations::erasure::{ErasureCandidate, PreviewInput, PreviewOutput},
     registry::OperationName,
 };
 
-/// Candidates by ID.
-pub type Candidates = BTreeMap<String, ErasureCandidate>;
+#[derive(Default)]
+pub struct Preview {
+    /// By ID.
+    pub candidates: BTreeMap<String, ErasureCandidate>,
+    /// The requesters and approvers that match a search.
+    pub names: BTreeSet<PrincipalId>,
+}
 
 pub async fn containing(api: &Api, values: Vec<String>) -> Result<Vec<ErasureCandidate>, Failure> {
     let input = PreviewInput {
@@ -18,18 +24,24 @@ pub async fn containing(api: &Api, values: Vec<String>) -> Result<Vec<ErasureCan
         include_unresolved: None,
         cursor: None,
     };
-    Ok(preview(api, input).await?.into_values().collect())
+    Ok(preview(api, input)
+        .await?
+        .candidates
+        .into_values()
+        .collect())
 }
 
 /// Reads all pages, and keeps the best match of each candidate.
-pub async fn preview(api: &Api, mut input: PreviewInput) -> Result<Candidates, Failure> {
-    let mut candidates = Candidates::new();
+pub async fn preview(api: &Api, mut input: PreviewInput) -> Result<Preview, Failure> {
+    let mut candidates = BTreeMap::<_, ErasureCandidate>::new();
+    let mut names = BTreeSet::new();
     let mut unmatched: Vec<u32> = (0..)
         .take(input.containing.as_ref().map_or(0, Vec::len))
         .collect();
     loop {
         let page: PreviewOutput = api.call(OperationName::ErasurePreview, &input).await?;
         unmatched.retain(|index| !page.matched_values.iter().flatten().any(|it| it == index));
+        names.extend(page.names.into_iter().flatten());
         for item in page.items {
             if candidates
                 .get(&item.id)
@@ -45,7 +57,7 @@ pub async fn preview(api: &Api, mut input: PreviewInput) -> Result<Candidates, F
                     eprintln!("warning: search value {} has no matches", index + 1);
                 }
             }
-            return Ok(candidates);
+            return Ok(Preview { candidates, names });
         }
     }
 }

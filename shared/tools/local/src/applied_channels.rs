@@ -17,7 +17,7 @@ use channels::{Channel, Cursors, Endpoint, Running, Voters, settings};
 use client::{context::Context, failure::Failure};
 use contracts::{
     ids::ChannelName,
-    operations::health::{ToolState, ToolStatus},
+    operations::health::{ChannelProblem, ToolState, ToolStatus},
     runner::AppliedChannel,
 };
 use gateway::session_key::SessionKey;
@@ -172,6 +172,10 @@ impl AppliedChannels {
             .iter()
             .map(|(name, it)| (name.clone(), status(name, it)));
         (!self.is_idle()).then(|| statuses.collect())
+    }
+
+    pub fn problems(&self) -> Option<BTreeMap<ChannelName, Vec<ChannelProblem>>> {
+        Some(self.endpoint.problems()).filter(|it| !it.is_empty())
     }
 
     pub fn secret_fingerprints(&self) -> Option<BTreeMap<ChannelName, String>> {

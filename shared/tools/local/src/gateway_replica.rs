@@ -258,6 +258,7 @@ impl Replica {
                 .channels
                 .as_ref()
                 .and_then(AppliedChannels::secret_fingerprints),
+            channel_problems: self.channels.as_ref().and_then(AppliedChannels::problems),
             credential_keys: self
                 .connections
                 .as_ref()

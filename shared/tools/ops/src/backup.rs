@@ -9,6 +9,7 @@ pub(crate) mod append;
 mod archive;
 mod connections;
 mod epoch;
+pub mod erasures;
 pub mod executions;
 pub mod passwords;
 pub mod restore;

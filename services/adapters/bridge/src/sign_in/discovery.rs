@@ -327,3 +327,33 @@ impl From<AuthError> for CredentialsError {
         ))
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn an_issuer_gets_its_own_parameters_for_a_refresh_token() {
+        let dropbox: Parameters = &[("token_access_type", "offline")];
+        for (page, scope, expected) in [
+            ("https://accounts.google.com/o/oauth2/v2/auth", "", GOOGLE),
+            (
+                "https://a.example/",
+                "https://www.googleapis.com/auth/drive",
+                GOOGLE,
+            ),
+            ("https://www.dropbox.com/oauth2/authorize", "", dropbox),
+            ("https://accounts.google.com.example/", "", &[]),
+        ] {
+            let metadata = json!({ "authorization_endpoint": page, "token_endpoint": page });
+            let provider = Provider {
+                metadata: serde_json::from_value(metadata).unwrap(),
+                scopes: vec![scope.to_owned()],
+                resource: None,
+            };
+            assert_eq!(provider.offline_parameters(), expected, "{page}");
+        }
+    }
+}

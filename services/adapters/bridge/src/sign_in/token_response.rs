@@ -2,8 +2,8 @@
 
 use futures::future::BoxFuture;
 use oauth2::{AsyncHttpClient, HttpRequest, HttpResponse};
-use outbound_auth::Secrets;
-use serde_json::{Value, json};
+use outbound_auth::{Secrets, oauth::request::standardize};
+use serde_json::Value;
 
 use super::http::{Http, quote};
 use crate::credentials_error::{Cause, CredentialsError};
@@ -27,18 +27,8 @@ impl<'c> AsyncHttpClient<'c> for TokenTransport {
 fn normalize(response: &HttpResponse, secrets: &Secrets) -> Result<HttpResponse, CredentialsError> {
     let body: Value = serde_json::from_slice(response.body()).unwrap_or_default();
     let text = |name: &str| body.get(name)?.as_str().filter(|it| !it.is_empty());
-    // Some issuers report errors with status 200, and others send the lifetime as a string.
-    if let Some(token) = text("access_token") {
-        let seconds = body.get("expires_in").and_then(Value::as_u64);
-        let seconds = seconds.or_else(|| text("expires_in")?.parse().ok());
-        let standard = json!({
-            "access_token": token,
-            "token_type": "bearer",
-            "expires_in": seconds.filter(|it| *it > 0),
-            "refresh_token": text("refresh_token"),
-            "id_token": text("id_token"),
-        });
-        return Ok(HttpResponse::new(standard.to_string().into_bytes()));
+    if let Some(standard) = standardize(&body) {
+        return Ok(standard);
     }
     let status = response.status();
     let cause = match text("error") {

@@ -23,6 +23,10 @@ pub static PROVIDER: Provider = Provider {
     receive,
     api_url: "https://api.github.com",
     post,
+    test_token: Some(|client, settings| {
+        let request = client.get(settings.api("rate_limit"));
+        request.bearer_auth(&settings.token)
+    }),
     private_address: |_, _| None,
     requested_delay,
 };

@@ -1,14 +1,18 @@
 //! Slack: mentions, direct messages and slash commands.
 
 use contracts::problem::{Code, Problem};
-use reqwest::RequestBuilder;
+use reqwest::{Client, RequestBuilder};
 use serde_json::{Value, json};
+use slack::{
+    api::Api,
+    text::{SECTION_CHARS_MAX, already_escaped, escape, section, without_markup},
+};
 
 use super::{
     Message, Post, Provider, Received, Request, is_set, parse_form, parse_json, shortened, text_at,
     unix_seconds,
 };
-use crate::text::without_quotations;
+use crate::{settings::Settings, text::without_quotations};
 
 pub static PROVIDER: Provider = Provider {
     required: &[
@@ -20,16 +24,14 @@ pub static PROVIDER: Provider = Provider {
     ],
     optional: &["appToken"],
     sender: "the member ID, such as `U012AB3CD`",
-    is_sender: auth::slack::is_member_id,
+    is_sender: slack::is_member_id,
     receive,
-    api_url: "https://slack.com/api",
+    api_url: slack::api::URL,
     post,
+    test_token: Some(|client, settings| api(client, settings, &settings.token).test_token()),
     private_address,
     requested_delay: |_, _| None,
 };
-
-/// The limit of a section block.
-const TEXT_MAX: usize = 3000;
 
 fn receive(request: &Request<'_>) -> Result<Received, Problem> {
     // Slack checks the server's certificate with an unsigned request.
@@ -37,7 +39,7 @@ fn receive(request: &Request<'_>) -> Result<Received, Problem> {
     {
         return Ok(None.into());
     }
-    auth::slack::verify(
+    slack::signature::verify(
         &request.settings.secret,
         request.headers,
         request.body,
@@ -130,12 +132,12 @@ fn private_address<'a>(thread: &'a str, sender: &'a str) -> Option<&'a str> {
 
 /// Of a link, only the label counts, because the sender may not have seen its target.
 fn own_words(markup: &str) -> String {
-    without_quotations(&plain_text(markup, |_, label| label.to_owned()))
+    without_quotations(&without_markup(markup, |_, label| label.to_owned()))
 }
 
 /// Slack also links an address that was only typed, and labels it with itself.
 fn with_targets(markup: &str) -> String {
-    plain_text(markup, |target, label| {
+    without_markup(markup, |target, label| {
         if target.ends_with(label) || !target.starts_with("http") {
             return label.to_owned();
         }
@@ -143,54 +145,29 @@ fn with_targets(markup: &str) -> String {
     })
 }
 
-fn plain_text(markup: &str, format_link: fn(&str, &str) -> String) -> String {
-    let mut text = String::new();
-    let mut rest = markup;
-    while let Some((before, after)) = rest.split_once('<')
-        && let Some((link, after)) = after.split_once('>')
-    {
-        text += before;
-        let (target, label) = link.split_once('|').unwrap_or((link, link));
-        text += &format_link(target, label);
-        rest = after;
+pub const fn api<'a>(client: &'a Client, settings: &'a Settings, token: &'a str) -> Api<'a> {
+    Api {
+        client,
+        url: settings.api_url.as_str(),
+        token,
     }
-    text += rest;
-    text.replace("&lt;", "<")
-        .replace("&gt;", ">")
-        .replace("&amp;", "&")
 }
 
 fn post(post: &Post<'_>) -> RequestBuilder {
-    let mut parts = post.thread.split('/');
-    let escaped = post
-        .reply
-        .text
-        .replace('&', "&amp;")
-        .replace('<', "&lt;")
-        .replace('>', "&gt;");
-    let text = shortened(&escaped, TEXT_MAX);
-    let mut blocks = vec![
-        json!({ "type": "section", "text": { "type": "plain_text", "text": text, "emoji": false } }),
-    ];
-    blocks.extend(post.reply.link.iter().map(
-        |link| json!({ "type": "section", "text": { "type": "mrkdwn", "text": format!("<{link}>") } }),
-    ));
-    let mut body = json!({
-        "channel": parts.next(),
-        "text": post.reply.with_link(text),
-        "blocks": blocks,
-        "mrkdwn": false,
-        "parse": "none",
-        "unfurl_links": false,
-        "unfurl_media": false,
-    });
-    if let Some((fields, ts)) = body.as_object_mut().zip(parts.next()) {
-        fields.insert("thread_ts".to_owned(), ts.into());
+    let text = shortened(&escape(&post.reply.text), SECTION_CHARS_MAX);
+    let mut blocks = vec![section(&already_escaped(&text))];
+    if let Some(link) = &post.reply.link {
+        let link = json!({ "type": "mrkdwn", "text": format!("<{link}>") });
+        blocks.push(section(&link));
     }
-    post.client
-        .post(post.settings.api("chat.postMessage"))
-        .bearer_auth(&post.settings.token)
-        .json(&body)
+    let message = slack::api::Message {
+        text: post.reply.with_link(text),
+        is_markup: false,
+        blocks,
+    };
+    let mut address = post.thread.split('/');
+    let channel = address.next().unwrap_or_default();
+    api(post.client, post.settings, &post.settings.token).post(channel, address.next(), &message)
 }
 
 #[cfg(test)]

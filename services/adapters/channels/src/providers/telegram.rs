@@ -23,6 +23,7 @@ pub static PROVIDER: Provider = Provider {
     receive,
     api_url: "https://api.telegram.org",
     post,
+    test_token: Some(request_own_name),
     // A group's ID is negative, and a private chat has the ID of its user.
     private_address: |thread, sender| {
         Some(if thread.starts_with('-') {

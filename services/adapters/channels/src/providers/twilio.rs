@@ -30,6 +30,7 @@ pub static PROVIDER: Provider = Provider {
     receive,
     api_url: "https://api.twilio.com",
     post,
+    test_token: None,
     private_address: |thread, _| Some(thread),
     requested_delay: |_, _| None,
 };

@@ -25,6 +25,7 @@ pub static PROVIDER: Provider = Provider {
     receive,
     api_url: "",
     post,
+    test_token: None,
     private_address: |thread, _| Some(thread),
     requested_delay: |_, _| None,
 };

@@ -27,6 +27,9 @@ pub static PROVIDER: Provider = Provider {
     receive,
     api_url: "https://graph.facebook.com/v24.0",
     post,
+    test_token: Some(|client, settings| {
+        client.get(settings.api("me")).bearer_auth(&settings.token)
+    }),
     private_address: |thread, _| Some(thread),
     requested_delay: |_, body| {
         RATE_ERRORS

@@ -1,4 +1,5 @@
 /** Validation for retention and erasure. The server accepts short periods and personal data in reasons. */
+import type { Input } from '../api/invoke';
 import type { Output } from '../api/types';
 import { countOf } from './count';
 import { InvalidField, splitList } from './form-input';
@@ -72,6 +73,21 @@ export function bestMatches(items: Candidate[]): Candidate[] {
   for (const item of items) if (!best.has(item.id) || best.get(item.id)?.isPartial) best.set(item.id, item);
   return [...best.values()];
 }
+
+type Remainder = NonNullable<Input<'erasure.request'>['remains']>[number];
+
+/** Counts the whole matches that a request leaves, by the prefixes of their IDs. */
+export function remainders(skipped: Candidate[]): Remainder[] {
+  const counts = new Map<Remainder['kind'], number>();
+  for (const { id } of skipped.filter((item) => item.isPartial === false)) {
+    const kind = id.split(':')[0] as Remainder['kind'];
+    counts.set(kind, (counts.get(kind) ?? 0) + 1);
+  }
+  return [...counts].map(([kind, count]) => ({ kind, count }));
+}
+
+/** Splits the search values of a form, which has one per line. */
+export const searchValues = (text: string) => text.split(/\s*\n\s*/).filter(Boolean);
 
 const TARGETS_MAX = 256;
 

@@ -11,6 +11,7 @@ import { Comments } from '../parts/comments';
 import { UnfinishedCompensations } from '../parts/compensations';
 import { lazy } from '../parts/lazy';
 import { EmptyState, ErrorState, Skeleton, useLoad } from '../parts/load';
+import { RevealControl } from '../parts/reveal-control';
 import { topic } from '../parts/shell';
 import { StepPanel } from '../parts/step-panel';
 import { Timestamp } from '../parts/time';
@@ -101,14 +102,11 @@ function Request({ id, isRevealed, toggleSecrets }: RequestProps) {
         </p>
       )}
       {(isRevealed || (trace.hasSecrets && (isHistory || !step?.block))) && (
-        <p class="cut">
-          {isRevealed
-            ? 'If these values belong to someone else, the access log records that you revealed them.'
-            : 'Secrets and the results of other people’s accounts are masked.'}{' '}
-          <button type="button" class="more" onClick={toggleSecrets}>
-            {isRevealed ? 'Hide masked values' : 'Show masked values'}
-          </button>
-        </p>
+        <RevealControl
+          isRevealed={isRevealed}
+          whileMasked="Secrets and the results of other people’s accounts are masked."
+          toggle={toggleSecrets}
+        />
       )}
       {isHistory ? (
         <HistoryTab {...{ record, trace, replay, step, panel }} explanation={value.explanation} />

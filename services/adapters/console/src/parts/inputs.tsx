@@ -6,6 +6,7 @@ import { listedChanges } from '../model/approval';
 import { Store, useStore } from '../store';
 import { InputView } from './input-view';
 import { Skeleton } from './load';
+import { RevealControl } from './reveal-control';
 import { Message } from './untrusted-text';
 import { useSubmit } from './use-submit';
 
@@ -73,15 +74,12 @@ export function useSecrets(item: ApprovalSummary) {
     setRevealed(revealed ? undefined : await fullInputs(item, true)),
   );
   const control = item.inputsAreMasked && (
-    <p class="cut">
-      {revealed
-        ? 'The access log records that you revealed these secrets.'
-        : 'A vote also covers the masked values.'}{' '}
-      <button type="button" class="more" onClick={submit}>
-        {revealed ? 'Hide secrets' : 'Reveal secrets'}
-      </button>
-      {failure && <span role="alert"> {failure}</span>}
-    </p>
+    <RevealControl
+      isRevealed={revealed !== undefined}
+      whileMasked="A vote also covers the masked values."
+      toggle={submit}
+      failure={failure}
+    />
   );
   return { inputs: revealed ?? item.inputs, control };
 }

@@ -79,7 +79,7 @@ impl Reader {
         Ok(page)
     }
 
-    /// Returns whether an erased execution of this requester had an event at or after `from`.
+    /// Returns whether an erased execution that may be of this requester had an event at or after `from`.
     pub async fn has_erased(
         &self,
         workspace: &WorkspaceId,
@@ -88,8 +88,12 @@ impl Reader {
     ) -> Result<bool, ReadError> {
         let query = sqlx::query_scalar(
             "SELECT EXISTS (SELECT 1 FROM events INDEXED BY erased_by_requester \
-             WHERE fault IS NOT NULL AND requester IS NOT NULL AND workspace = ? AND requester = ? AND time >= ?)",
-).bind(workspace.as_str()).bind(requester).bind(from.map_or(0, Timestamp::as_millis));
+             WHERE fault IS NOT NULL AND requester IS NOT NULL AND workspace = ? AND requester IN (?, ?) AND time >= ?)",
+        )
+        .bind(workspace.as_str())
+        .bind(requester)
+        .bind(contracts::ids::PrincipalId::OMITTED)
+        .bind(from.map_or(0, Timestamp::as_millis));
         Ok(query.fetch_one(&self.pool).await?)
     }
 

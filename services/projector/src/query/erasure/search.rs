@@ -1,6 +1,7 @@
-//! Searches a workspace's events and rejected inbox messages, one bounded page at a time.
+//! Searches a workspace's events, tombstones, rejected inbox messages and access log, one bounded page at a time.
 //!
-//! A cursor is the index of a stream and a sequence in it. The rejected messages follow the last stream.
+//! A cursor is the index of a stream and a sequence in it. The rejected messages and the access log follow the
+//! last stream.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -10,15 +11,19 @@ use std::{
 use compiler::{input::one_finding, schema::findings::INVALID_VALUE};
 use contracts::{
     erasure::Target,
-    ids::WorkspaceId,
-    operations::erasure::VALUES_MAX,
+    ids::{PrincipalId, WorkspaceId},
     position::Position,
     problem::Problem,
     subject::{AggregateId, Subject},
 };
-use domain::erasure::opened_task;
-use erasure::search::{Found, Search};
-use journal::{Journal, history::LoadError, stored::Entry};
+use domain::erasure::{opened_task, tombstone_names};
+use erasure::search::{Found, Match, Search};
+use journal::{
+    Journal,
+    access::{PrincipalFilter, Selection, Start},
+    history::LoadError,
+    stored::Entry,
+};
 
 use crate::{
     limiter::QueryPermit,
@@ -28,6 +33,7 @@ use crate::{
 };
 
 const MESSAGES_PER_READ: usize = 128;
+const ACCESS_RECORDS_PER_READ: usize = 1000;
 
 /// A page ends once it has reached any of these limits.
 const READS_MAX: usize = 64;
@@ -39,12 +45,15 @@ const MATCHES_MAX: usize = 64;
 pub(super) enum Place {
     Target(Target),
     Permanent(AggregateId),
+    Tombstone(AggregateId),
+    AccessLog,
 }
 
 #[derive(Default)]
 pub(super) struct Page {
     pub matches: BTreeMap<Place, Found>,
     pub matched_values: BTreeSet<u32>,
+    pub names: BTreeSet<PrincipalId>,
     pub next_cursor: Option<String>,
 }
 
@@ -64,18 +73,21 @@ pub(super) async fn page(
     cursor: Option<&str>,
     mut permit: QueryPermit,
 ) -> Result<(Page, QueryPermit), Problem> {
+    let search = Search::parse(values)
+        .map_err(|invalid| one_finding(&invalid.path, INVALID_VALUE, invalid.message))?;
     let mut builder = PageBuilder {
         api,
         workspace,
-        search: Arc::new(parse_values(values)?),
+        search: Arc::new(search),
         page: Page::default(),
         reads: 0,
         bytes: 0,
     };
     let streams = api.host.journal.streams();
+    let access_log = streams.len() + 1;
     let position = cursor
         .map_or(Some((0, 0)), parse_cursor)
-        .filter(|it| it.0 <= streams.len());
+        .filter(|it| it.0 <= access_log);
     let (mut index, mut after) = position.ok_or_else(|| {
         one_finding(
             "/cursor",
@@ -83,7 +95,7 @@ pub(super) async fn page(
             "use the `nextCursor` of the previous page".to_owned(),
         )
     })?;
-    while index <= streams.len() && builder.reads < READS_MAX && !builder.is_full() {
+    while index <= access_log && builder.reads < READS_MAX && !builder.is_full() {
         builder.reads += 1;
         let last;
         if let Some(&stream) = streams.get(index) {
@@ -92,12 +104,14 @@ pub(super) async fn page(
                 sequence: after,
             };
             (last, permit) = builder.add_range(from, permit).await?;
-        } else {
+        } else if index < access_log {
             last = builder.add_rejections(after).await?;
+        } else {
+            last = builder.add_access_records(after).await?;
         }
         (index, after) = last.map_or((index + 1, 0), |it| (index, it));
     }
-    builder.page.next_cursor = (index <= streams.len()).then(|| format!("{index}-{after}"));
+    builder.page.next_cursor = (index <= access_log).then(|| format!("{index}-{after}"));
     Ok((builder.page, permit))
 }
 
@@ -141,9 +155,12 @@ impl PageBuilder<'_> {
             };
             let found;
             ((found, draft), permit) = permit.run_blocking_and_keep(searching).await?;
-            let (histories, values) = found;
-            self.page.matched_values.extend(values);
-            for (history, found) in histories {
+            self.page.matched_values.extend(found.values);
+            self.page.names.extend(found.names);
+            for (history, found) in found.tombstones {
+                self.page.matches.insert(Place::Tombstone(history), found);
+            }
+            for (history, found) in found.histories {
                 let place = place(journal, history).await.map_err(log::load_error)?;
                 keep_best(&mut self.page.matches, place, found);
             }
@@ -165,7 +182,9 @@ impl PageBuilder<'_> {
         for (sequence, rejection) in &rejections {
             self.bytes += rejection.payload.len();
             if let Some(found) = self.search.in_rejection(rejection) {
-                let values = self.search.matching_values(|it| it.in_rejection(rejection));
+                let values = self
+                    .search
+                    .matching_values(|it| it.in_rejection(rejection).is_some());
                 self.page.matched_values.extend(values);
                 self.page
                     .matches
@@ -174,28 +193,40 @@ impl PageBuilder<'_> {
         }
         Ok(rejections.last().map(|it| it.0))
     }
-}
 
-fn parse_values(values: &[String]) -> Result<Search, Problem> {
-    if !(1..=VALUES_MAX).contains(&values.len()) {
-        return Err(one_finding(
-            "/containing",
-            INVALID_VALUE,
-            format!("must have 1 to {VALUES_MAX} values"),
-        ));
-    }
-    let parse = |(index, it): (usize, &String)| {
-        it.parse()
-            .map_err(|message| one_finding(&format!("/containing/{index}"), INVALID_VALUE, message))
-    };
-    Ok(Search {
-        values: values
+    /// Returns the sequence of the last record, or `None` if no further records need to be read.
+    async fn add_access_records(&mut self, after: u64) -> Result<Option<u64>, Problem> {
+        let Some(access_log) = self.api.host.journal.access_log() else {
+            return Ok(None);
+        };
+        let selection = [Selection {
+            workspace: Some(self.workspace.clone()),
+            kind: None,
+            principal: PrincipalFilter::Any,
+        }];
+        let listing = access_log.list(&selection, Start::After(after), ACCESS_RECORDS_PER_READ);
+        let records = match listing.await {
+            // The installation has no access log.
+            Err(error) if error.is_permanent() => return Ok(None),
+            listed => listed.map_err(|it| log::unavailable(&it))?,
+        };
+        let names: BTreeSet<_> = records
             .iter()
-            .enumerate()
-            .map(parse)
-            .collect::<Result<_, _>>()?,
-        includes_partial: false,
-    })
+            .flat_map(|(_, it)| it.access.principal_id.iter().chain(&it.access.owner_id))
+            .collect();
+        for name in names.into_iter().filter(|it| self.search.matches_name(it)) {
+            let values = self.search.matching_values(|it| it.matches_name(name));
+            self.page.matched_values.extend(values);
+            let found = Found {
+                kind: Match::Whole,
+                location: "caller or owner".to_owned(),
+                excerpt: name.to_string(),
+            };
+            self.page.matches.insert(Place::AccessLog, found);
+        }
+        let is_full = records.len() == ACCESS_RECORDS_PER_READ;
+        Ok(records.last().and_then(|it| is_full.then_some(it.0)))
+    }
 }
 
 fn parse_cursor(cursor: &str) -> Option<(usize, u64)> {
@@ -206,15 +237,23 @@ fn parse_cursor(cursor: &str) -> Option<(usize, u64)> {
     ))
 }
 
+/// What was found in a range of a stream.
+#[derive(Default)]
+struct Matches {
+    histories: BTreeMap<AggregateId, Found>,
+    tombstones: BTreeMap<AggregateId, Found>,
+    values: BTreeSet<u32>,
+    names: BTreeSet<PrincipalId>,
+}
+
 fn in_entries(
     search: &Search,
     workspace: &WorkspaceId,
     entries: &[Entry],
     mut draft: Option<&mut FilterDraft>,
-) -> (BTreeMap<AggregateId, Found>, BTreeSet<u32>) {
-    let mut histories = BTreeMap::new();
-    let mut values = BTreeSet::new();
-    for entry in entries.iter().filter(|it| it.stub().is_none()) {
+) -> Matches {
+    let mut matches = Matches::default();
+    for entry in entries {
         let Ok(Subject { aggregate, .. }) = entry.raw.subject.parse() else {
             continue;
         };
@@ -224,12 +263,23 @@ fn in_entries(
         if let Some(draft) = &mut draft {
             draft.add(entry);
         }
-        if let Some(found) = search.in_entry(entry) {
-            keep_best(&mut histories, aggregate, found);
-            values.extend(search.matching_values(|it| it.in_entry(entry)));
+        let Some(found) = search.in_entry(entry) else {
+            continue;
+        };
+        let values = search.matching_values(|it| it.in_entry(entry).is_some());
+        matches.values.extend(values);
+        if entry.stub().is_some() {
+            matches.tombstones.insert(aggregate, found);
+            continue;
+        }
+        keep_best(&mut matches.histories, aggregate, found);
+        if let Ok(recorded) = &entry.recorded {
+            let names = tombstone_names(&recorded.event).into_iter();
+            let names = names.filter(|it| search.matches_name(it));
+            matches.names.extend(names.cloned());
         }
     }
-    (histories, values)
+    matches
 }
 
 fn keep_best<K: Ord>(matches: &mut BTreeMap<K, Found>, key: K, found: Found) {

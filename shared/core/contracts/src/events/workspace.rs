@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use crate::{
     canonical::Digest,
-    erasure::{Basis, Target},
+    erasure::{Basis, Fingerprint, Remainder, Target},
     facts::Actor,
     ids::{ErasureName, PrincipalId, ScheduleId},
     time::Timestamp,
@@ -47,6 +47,12 @@ payload! {
         targets: BTreeSet<Target>,
         /// Whether an unknown outcome or an open incident may be erased.
         include_unresolved: bool,
+        /// The names that the tombstones of earlier data must omit.
+        #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+        names: BTreeSet<Fingerprint>,
+        /// What the requester's search found apart from the targets. Omitted if there was no search.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        remains: Option<Vec<Remainder>>,
         by: Actor,
         reason: String,
         requested_at: Timestamp,

@@ -45,6 +45,9 @@ pub struct ApproverList {
     pub teams: BTreeSet<String>,
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub others: BTreeSet<Eligible>,
+    /// Those whom the same policy accepts only as deputies.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub deputies: BTreeSet<Eligible>,
 }
 
 /// A principal or group that may vote.
@@ -164,6 +167,20 @@ impl ApprovalRule {
         let resolve = |list: &ApproverList| list.resolve(|team| bundle.voting_members(team));
         let first = resolve(lists.next()?)?;
         lists.try_fold(first, |common, list| Some(&common & &resolve(list)?))
+    }
+
+    /// Returns the deputies whom a policy accepted only as members of a team that they have left.
+    pub fn former_deputies(&self, bundle: &Bundle) -> BTreeSet<Eligible> {
+        let mut former = BTreeSet::new();
+        for list in &self.lists {
+            if let Some(listed) = list.resolve(|team| bundle.voting_members(team)) {
+                let deputies = self.deputies.iter().map(|it| &it.who);
+                let unlisted =
+                    deputies.filter(|it| !listed.contains(it) && !list.deputies.contains(it));
+                former.extend(unlisted.cloned());
+            }
+        }
+        former
     }
 
     /// Returns whether both rules differ at most in the members of their teams.

@@ -4,7 +4,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    erasure::Target,
+    erasure::{Remainder, Target},
     hold::REASON_CHARS_MAX,
     ids::{ErasureName, PrincipalId},
     position::Positions,
@@ -19,6 +19,12 @@ pub const PENDING_MAX: usize = 4096;
 
 /// The number of values in one search.
 pub const VALUES_MAX: usize = 16;
+
+/// The number of names that one call can omit from tombstones.
+pub const NAMES_MAX: usize = 256;
+
+/// The number of entries in `remains`.
+pub const REMAINDERS_MAX: usize = 16;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
@@ -51,12 +57,15 @@ message! {
     }, optional {
         /// The indexes in `containing` of the values that this page found.
         matched_values: Vec<u32>,
+        /// The matching requesters and approvers on this page. Pass them to `erasure.request`.
+        #[schemars(extend("x-pii" = true))]
+        names: Vec<PrincipalId>,
         next_cursor: String,
         position: Positions,
     }
 
     output ErasureCandidate {
-        /// The target, or the kind and ID of data that can never be erased.
+        /// The target, or the kind and ID of data that cannot be erased, such as a tombstone or the access log.
         id: String,
         /// Whether `id` is a valid target for `erasure.request`.
         is_target: bool,
@@ -84,6 +93,12 @@ message! {
     }, optional {
         /// Whether to erase executions that have an unknown outcome or an open incident.
         include_unresolved: bool,
+        /// The requesters and approvers that tombstones must omit. Only their fingerprints are stored.
+        #[schemars(extend("x-pii" = true, "maxItems" = NAMES_MAX))]
+        names: Vec<PrincipalId>,
+        /// The search results that are not requested, for the receipt.
+        #[schemars(extend("maxItems" = REMAINDERS_MAX))]
+        remains: Vec<Remainder>,
     }
 
     /// `controlPlane.erasure.cancel`: Cancels the pending part of an erasure request. Not in the reference contract.

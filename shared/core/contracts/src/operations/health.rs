@@ -65,6 +65,12 @@ message! {
         credential_keys: Vec<String>,
     }
 
+    output ChannelProblem {
+        text: String,
+        /// Whether the channel receives no messages.
+        is_outage: bool,
+    }
+
     /// What one replica of a service reports about itself.
     output ReplicaStatus {
         service: String,
@@ -76,6 +82,8 @@ message! {
         channels: BTreeMap<ChannelName, ToolStatus>,
         /// A fingerprint of the secrets of each running channel. It is keyed with the session key.
         channel_secrets: BTreeMap<ChannelName, String>,
+        /// What keeps running channels from receiving messages or replying.
+        channel_problems: BTreeMap<ChannelName, Vec<ChannelProblem>>,
         /// The applied destinations that this replica cannot use, with the reasons. Set only for a notifier that has a copy
         /// of this workspace's project.
         missing_destinations: BTreeMap<DestinationName, String>,
@@ -171,6 +179,17 @@ impl BackupReport {
             replaced_at: None,
         }
     }
+}
+
+/// The result of testing a channel's token at its provider.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub enum TokenState {
+    Accepted,
+    Rejected,
+    Unreachable,
+    /// The provider has no request for that.
+    Untested,
 }
 
 impl ReplicaStatus {

@@ -3,6 +3,7 @@
 use crate::{
     hold::REASON_CHARS_MAX,
     ids::{ExecutionId, LegalHoldName, PrincipalId, TaskId},
+    operations::erasure::VALUES_MAX,
     position::Positions,
     retention::{HELD_PER_REQUEST_MAX, KEEP_MS_MAX, KEEP_MS_MIN, LegalHold},
     time::Timestamp,
@@ -20,8 +21,8 @@ message! {
         reason: String,
     }
 
-    /// `controlPlane.retention.hold`: Places a legal hold, or extends the one with this name. Without IDs, it covers the
-    /// whole workspace. Not in the reference contract.
+    /// `controlPlane.retention.hold`: Places a legal hold, or extends the one with this name. Without IDs or values, it
+    /// covers the whole workspace. Not in the reference contract.
     input HoldInput {
         name: LegalHoldName,
     }, optional {
@@ -30,6 +31,10 @@ message! {
         /// Opened tasks, with all of their executions.
         #[schemars(extend("maxItems" = HELD_PER_REQUEST_MAX))]
         task_ids: Vec<TaskId>,
+        /// Values that identify a person. The hold covers all present and later data in which `erasure.preview` finds one
+        /// as a whole word, and stores only their fingerprints. Also requires `evidence.read` and `execution.read`.
+        #[schemars(extend("x-pii" = true, "maxItems" = VALUES_MAX))]
+        containing: Vec<String>,
         #[schemars(extend("maxLength" = REASON_CHARS_MAX))]
         reason: String,
     }

@@ -365,6 +365,7 @@ fn erasure(event: EventName) -> Value {
     match event {
         EventName::ErasureRequested => json!({
             "name": "privacy-12", "targets": ["message:7"], "includeUnresolved": false, "by": ada(),
+            "names": [{ "bytes": 3, "hash": "0".repeat(64) }], "remains": [{ "kind": "tombstone", "count": 1 }],
             "reason": "Request 12", "requestedAt": AT,
         }),
         EventName::ErasureCancelled => {

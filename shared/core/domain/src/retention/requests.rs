@@ -4,7 +4,7 @@
 use std::{cmp::Reverse, collections::BTreeMap, sync::Arc};
 
 use contracts::{
-    erasure::Target,
+    erasure::{Fingerprint, Target},
     event::Event,
     events::workspace::{ErasureCancelled, ErasureRequested},
     ids::ErasureName,
@@ -25,6 +25,8 @@ struct Request {
     pending: BTreeMap<Target, Arc<ErasureRequested>>,
     /// The deadline of each incomplete record that erased some of the targets, by version.
     deleting: BTreeMap<u64, Timestamp>,
+    /// The names to omit from the tombstones of data that existed at the given time.
+    names: BTreeMap<Fingerprint, Timestamp>,
     /// Whether pending targets were withdrawn since the last extension.
     is_cancelled: bool,
     /// Everything except the pending targets and the deadline.
@@ -73,12 +75,16 @@ impl Requests {
                 request
                     .pending
                     .extend(event.targets.iter().map(|it| (*it, Arc::clone(event))));
+                request
+                    .names
+                    .extend(event.names.iter().map(|it| (*it, event.requested_at)));
                 request.is_cancelled = false;
                 request.summary.updated_at = event.requested_at;
             }
             Event::ErasureCancelled(event) => {
                 if let Some(request) = self.0.get_mut(&event.name) {
                     request.pending.clear();
+                    request.names.clear();
                     request.is_cancelled = true;
                     request.update(event.cancelled_at);
                 }
@@ -131,6 +137,8 @@ impl Requests {
             it.by == request.by
                 && it.reason == request.reason
                 && it.include_unresolved == request.include_unresolved
+                && it.names == request.names
+                && it.remains == request.remains
         };
         let is_repeated = request
             .targets
@@ -157,6 +165,18 @@ impl Requests {
             .values()
             .flat_map(|it| &it.pending)
             .map(|(target, event)| (*target, event.as_ref()))
+    }
+
+    /// Returns whether a restore has requested the target, because it had been erased after the backup.
+    pub(super) fn is_repetition(&self, target: Target) -> bool {
+        let mut events = self.0.values().filter_map(|it| it.pending.get(&target));
+        events.any(|it| super::is_restore(&it.by))
+    }
+
+    /// Returns whether the tombstone of a history that began at this time must omit the name.
+    pub fn omits(&self, name: &Fingerprint, created_at: Timestamp) -> bool {
+        let mut times = self.0.values().filter_map(|it| it.names.get(name));
+        times.any(|requested_at| created_at <= *requested_at)
     }
 
     pub fn get(&self, name: &ErasureName) -> Result<ErasureRequest, RequestError> {
@@ -194,6 +214,7 @@ impl Request {
         Self {
             pending: BTreeMap::new(),
             deleting: BTreeMap::new(),
+            names: BTreeMap::new(),
             is_cancelled: false,
             summary,
         }

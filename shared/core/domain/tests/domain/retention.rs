@@ -31,6 +31,7 @@ fn is_respected(actors: &[&Actor]) -> bool {
                 name: RESTORE_HOLD.parse().unwrap(),
                 execution_ids: BTreeSet::new(),
                 task_ids: BTreeSet::new(),
+                values: BTreeSet::new(),
             }),
             by: (*by).clone(),
             reason: None,
@@ -48,7 +49,7 @@ fn is_respected(actors: &[&Actor]) -> bool {
         }
     }
     retention.ignore_restore_hold();
-    retention.hold_on(None).is_some()
+    retention.hold_on(Target::Message(1), &[]).is_some()
 }
 
 #[test]
@@ -88,6 +89,8 @@ impl Case {
             name: Self::NAME.parse().unwrap(),
             targets: [Target::Message(message)].into(),
             include_unresolved: false,
+            names: BTreeSet::new(),
+            remains: None,
             by: actor("ann"),
             reason: "Request 12".to_owned(),
             requested_at: at(0),

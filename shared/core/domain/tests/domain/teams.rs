@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use contracts::{
     bundle::{Bundle, PendingEdit},
-    facts::{ApprovalRule, ApproverList, Eligible},
+    facts::{ApprovalRule, ApproverList, Deputy, Eligible},
     plan::Status,
 };
 
@@ -114,5 +114,45 @@ fn a_step_keeps_the_last_members_of_a_deleted_team() {
         .when_timer(1)
         .then_nothing()
         .when_approved("a", "cat")
+        .then_rejected("NOT_ELIGIBLE");
+}
+
+#[test]
+fn a_deputy_of_another_policy_must_remain_in_the_team() {
+    let verdict = |members: &[&str], deputies: &[&str]| {
+        let mut verdict = two_of(&["ann", "bob"]);
+        let rule = verdict.approval.as_mut().unwrap();
+        rule.lists.insert(ApproverList {
+            others: people(&["ann", "bob"]),
+            deputies: people(&["cat"]),
+            ..ApproverList::default()
+        });
+        let deputy = |who| Deputy {
+            after_percent: Some(0),
+            ..Deputy::always(who)
+        };
+        rule.deputies = people(deputies).into_iter().map(deputy).collect();
+        let bundle = Bundle {
+            teams: finance(members),
+            ..Bundle::default()
+        };
+        (bundle, verdict)
+    };
+    let (before, first) = verdict(&["ann", "bob", "cat"], &["cat"]);
+    let (after, second) = verdict(&["ann", "bob"], &[]);
+    given(&[step("a")])
+        .under_bundle(before, "a", first)
+        .started()
+        .approved("a", "cat")
+        .when_woken(1)
+        .then_nothing()
+        .under_bundle(after, "a", second)
+        .when_timer(1)
+        .then([
+            r#"a gains [] and loses ["principal:cat"]"#,
+            "a loses the vote of cat: GrantRemoved",
+        ])
+        .then_idempotent()
+        .when_rejected("a", "cat")
         .then_rejected("NOT_ELIGIBLE");
 }

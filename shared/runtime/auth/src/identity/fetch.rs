@@ -84,7 +84,7 @@ impl Fetcher {
 }
 
 /// Sends a request and reads the response, up to the size limit.
-pub async fn send_request(request: RequestBuilder) -> Result<(StatusCode, Vec<u8>), FetchError> {
+async fn send_request(request: RequestBuilder) -> Result<(StatusCode, Vec<u8>), FetchError> {
     let mut response = request.send().await.map_err(FetchError::Http)?;
     let mut bytes = Vec::new();
     while let Some(chunk) = response.chunk().await.map_err(FetchError::Http)? {

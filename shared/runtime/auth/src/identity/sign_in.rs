@@ -4,18 +4,17 @@
 //! the code for tokens directly with the provider. `nonce` binds the ID token to the request. The code is useless
 //! without the `verifier`, which the browser holds only in an encrypted cookie.
 
-use std::{fs, io, sync::Arc, time::Duration};
+use std::{collections::BTreeMap, fs, io, sync::Arc, time::Duration};
 
-use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
-use compiler::input;
-use contracts::{canonical::Digest, time::Timestamp, truncate, wording::sanitize_text};
-use form_urlencoded::Serializer;
-use reqwest::{
-    RequestBuilder, StatusCode, Url,
-    header::{ACCEPT, CONTENT_TYPE},
+use contracts::{time::Timestamp, truncate, wording::sanitize_text};
+use oauth2::{
+    AuthUrl, ClientId, CsrfToken, PkceCodeChallenge, PkceCodeVerifier, RedirectUrl, Scope,
+    basic::BasicClient,
 };
+use outbound_auth::oauth::request::{ClientAuthentication, Grant, RequestError, TokenRequest};
+use reqwest::{StatusCode, Url};
 use serde::{Deserialize, Serialize};
-use serde_json::{Map, Value};
+use serde_json::Value;
 use tokio::{
     sync::{Mutex, Semaphore},
     time::Instant,
@@ -25,7 +24,7 @@ use super::{
     Providers, TrustedProvider,
     claims::{self, unix_seconds},
     document::{Provider, SignIn, TokenKind, discovery_url, is_fetchable},
-    fetch::{FetchError, Fetcher, send_request},
+    fetch::{FetchError, Fetcher},
     key_set_error::KeySetError,
     session_claims::Session,
     token::Token,
@@ -68,6 +67,8 @@ pub enum SignInError {
     Unreachable(#[from] FetchError),
     #[error("the provider rejected the authorization code ({status}): {reason}")]
     Rejected { status: StatusCode, reason: String },
+    #[error("the console's address or the provider's token URL is invalid")]
+    InvalidUrl,
     #[error("the provider's response is missing `{0}`")]
     NoToken(&'static str),
     #[error("cannot read the client secret: check `signIn.clientSecretFile`")]
@@ -98,8 +99,13 @@ struct CachedDiscovery {
 struct ProviderEndpoints {
     authorization: Url,
     token: Url,
-    /// Whether the client secret is sent with HTTP Basic authentication instead of in the form body.
-    uses_basic_auth: bool,
+    authentication: ClientAuthentication,
+}
+
+/// The tokens for an authorization code. The provider's settings determine which ones a sign-in needs.
+struct IssuedTokens {
+    id: Option<String>,
+    access: Option<String>,
 }
 
 impl Client {
@@ -144,6 +150,7 @@ impl Client {
         };
         let methods = fields.get("token_endpoint_auth_methods_supported");
         let methods = methods.and_then(Value::as_array);
+        let has_basic = methods.is_none_or(|all| all.iter().any(|it| it == "client_secret_basic"));
         Ok(ProviderEndpoints {
             authorization: url("authorization_endpoint").ok_or(FetchError::MissingMetadata(
                 "a usable sign-in URL (`authorization_endpoint`)",
@@ -151,8 +158,11 @@ impl Client {
             token: url("token_endpoint").ok_or(FetchError::MissingMetadata(
                 "a usable token URL (`token_endpoint`)",
             ))?,
-            uses_basic_auth: methods
-                .is_none_or(|methods| methods.iter().any(|method| method == "client_secret_basic")),
+            authentication: if has_basic {
+                ClientAuthentication::Basic
+            } else {
+                ClientAuthentication::Body
+            },
         })
     }
 
@@ -162,7 +172,7 @@ impl Client {
         sign_in: &SignIn,
         pending: &PendingSignIn,
         code: &str,
-    ) -> Result<Map<String, Value>, SignInError> {
+    ) -> Result<IssuedTokens, SignInError> {
         let secret = sign_in.client_secret_file.as_ref().map(fs::read_to_string);
         let secret = secret.transpose().map_err(SignInError::Secret)?;
         let secret = secret.as_deref().map(str::trim_end);
@@ -170,54 +180,45 @@ impl Client {
             return Err(SignInError::Secret(io::Error::other("the file is empty")));
         }
         let endpoints = self.endpoints().await?;
-        let request = self.token_request(sign_in, pending, code, secret, &endpoints);
-        let (status, bytes) = {
-            let _permit = self.exchanges.acquire().await;
-            send_request(request).await?
+        let request = TokenRequest {
+            url: &endpoints.token,
+            client_id: &sign_in.client_id,
+            client_secret: secret,
+            authentication: endpoints.authentication,
+            grant: Grant::Code {
+                code,
+                verifier: &pending.verifier,
+                redirect_uri: &pending.redirect_url()?,
+            },
+            scopes: &[],
+            parameters: &BTreeMap::new(),
         };
-        let fields = input::parse(&bytes).unwrap_or_default();
-        if status == StatusCode::OK {
-            return Ok(fields);
-        }
-        let text = |name: &str| fields.get(name).and_then(Value::as_str);
-        let secrets = outbound_auth::Secrets::default();
-        secrets.register(secret.unwrap_or_default());
-        let description = text("error_description").map(|it| secrets.mask(it));
-        Err(SignInError::Rejected {
-            status,
-            reason: provider_error(text("error"), description.as_deref()),
-        })
-    }
-
-    fn token_request(
-        &self,
-        sign_in: &SignIn,
-        pending: &PendingSignIn,
-        code: &str,
-        secret: Option<&str>,
-        endpoints: &ProviderEndpoints,
-    ) -> RequestBuilder {
-        let mut form = Serializer::new(String::new());
-        form.append_pair("grant_type", "authorization_code")
-            .append_pair("code", code)
-            .append_pair("redirect_uri", &pending.redirect_uri)
-            .append_pair("code_verifier", &pending.verifier);
-        let mut request = self.fetcher.client().post(endpoints.token.clone());
-        match secret {
-            // The client ID and secret are form-encoded before they are joined (RFC 6749, section 2.3.1).
-            Some(secret) if endpoints.uses_basic_auth => {
-                request =
-                    request.basic_auth(url_encode(&sign_in.client_id), Some(url_encode(secret)));
+        let _permit = self.exchanges.acquire().await;
+        match request.send(&self.fetcher.client()).await {
+            Ok(tokens) => Ok(IssuedTokens {
+                id: tokens.id_token,
+                access: Some(tokens.access_token),
+            }),
+            Err(RequestError::Rejected(response)) if response.status == StatusCode::OK => {
+                Ok(IssuedTokens {
+                    id: response.field("id_token").map(str::to_owned),
+                    access: None,
+                })
             }
-            secret => {
-                form.append_pair("client_id", &sign_in.client_id);
-                form.extend_pairs(secret.map(|secret| ("client_secret", secret)));
+            Err(RequestError::Rejected(response)) => {
+                let secrets = outbound_auth::Secrets::default();
+                secrets.register(secret.unwrap_or_default());
+                let description = response.field("error_description");
+                let description = description.map(|it| secrets.mask(it));
+                Err(SignInError::Rejected {
+                    status: response.status,
+                    reason: provider_error(response.field("error"), description.as_deref()),
+                })
             }
+            Err(RequestError::Http(error)) => Err(FetchError::Http(error).into()),
+            Err(RequestError::TooLarge) => Err(FetchError::TooLong.into()),
+            Err(RequestError::Invalid) => Err(SignInError::InvalidUrl),
         }
-        request
-            .header(CONTENT_TYPE, "application/x-www-form-urlencoded")
-            .header(ACCEPT, "application/json")
-            .body(form.finish())
     }
 }
 
@@ -232,8 +233,10 @@ pub fn provider_error(code: Option<&str>, description: Option<&str>) -> String {
     truncate::chars(&line, PROVIDER_ERROR_CHARS_MAX)
 }
 
-fn url_encode(text: &str) -> String {
-    form_urlencoded::byte_serialize(text.as_bytes()).collect()
+impl PendingSignIn {
+    fn redirect_url(&self) -> Result<RedirectUrl, SignInError> {
+        RedirectUrl::new(self.redirect_uri.clone()).map_err(|_| SignInError::InvalidUrl)
+    }
 }
 
 impl Providers {
@@ -248,19 +251,20 @@ impl Providers {
     pub async fn authorization_url(&self, pending: &PendingSignIn) -> Result<Url, SignInError> {
         let all = self.current();
         let (_, sign_in, client) = client(&all, &pending.provider)?;
-        let mut url = client.endpoints().await?.authorization.clone();
-        let hash = Digest::of(pending.verifier.as_bytes());
-        url.query_pairs_mut()
-            .extend_pairs(&sign_in.parameters)
-            .append_pair("response_type", "code")
-            .append_pair("client_id", &sign_in.client_id)
-            .append_pair("redirect_uri", &pending.redirect_uri)
-            .append_pair("scope", &sign_in.scopes.join(" "))
-            .append_pair("state", &pending.state)
-            .append_pair("nonce", &pending.nonce)
-            .append_pair("code_challenge", &URL_SAFE_NO_PAD.encode(hash.bytes()))
-            .append_pair("code_challenge_method", "S256");
-        Ok(url)
+        let url = client.endpoints().await?.authorization.clone();
+        let oauth = BasicClient::new(ClientId::new(sign_in.client_id.clone()))
+            .set_auth_uri(AuthUrl::from_url(url))
+            .set_redirect_uri(pending.redirect_url()?);
+        let verifier = PkceCodeVerifier::new(pending.verifier.clone());
+        let mut request = oauth
+            .authorize_url(|| CsrfToken::new(pending.state.clone()))
+            .add_scopes(sign_in.scopes.iter().cloned().map(Scope::new))
+            .set_pkce_challenge(PkceCodeChallenge::from_code_verifier_sha256(&verifier))
+            .add_extra_param("nonce", &pending.nonce);
+        for (name, value) in &sign_in.parameters {
+            request = request.add_extra_param(name, value);
+        }
+        Ok(request.url().0)
     }
 
     /// Completes a sign-in with the authorization `code` and returns the user's session.
@@ -272,18 +276,14 @@ impl Providers {
     ) -> Result<Session, SignInError> {
         let all = self.current();
         let (trusted, sign_in, client) = client(&all, &pending.provider)?;
-        let fields = client.exchange(sign_in, pending, code).await?;
-        let text = |name: &'static str| {
-            let text = fields.get(name).and_then(Value::as_str);
-            text.ok_or(SignInError::NoToken(name))
-        };
-        let id = check_id_token(trusted, sign_in, pending, text("id_token")?, now).await;
-        let id =
-            id.map_err(|reason| self.reject_token("ID token", reason, text("id_token").ok()))?;
+        let tokens = client.exchange(sign_in, pending, code).await?;
+        let id_token = tokens.id.ok_or(SignInError::NoToken("id_token"))?;
+        let id = check_id_token(trusted, sign_in, pending, &id_token, now).await;
+        let id = id.map_err(|reason| self.reject_token("ID token", reason, Some(&id_token)))?;
         let claims = match sign_in.token {
             TokenKind::Id => id,
             TokenKind::Access => {
-                let access = text("access_token")?;
+                let access = &tokens.access.ok_or(SignInError::NoToken("access_token"))?;
                 let checked = check_access_token(trusted, access, now).await;
                 checked.map_err(|reason| self.reject_token("access token", reason, Some(access)))?
             }

@@ -88,6 +88,7 @@ impl FailureReason {
             SignInError::UnknownProvider => Self::Stale,
             SignInError::Unreachable(_)
             | SignInError::Rejected { .. }
+            | SignInError::InvalidUrl
             | SignInError::NoToken(_)
             | SignInError::Secret(_) => Self::Unavailable,
         }
@@ -117,6 +118,7 @@ impl From<SignInError> for Failure {
             // These errors reveal details of the operator's network and files, so they are only logged.
             SignInError::UnknownProvider
             | SignInError::Unreachable(_)
+            | SignInError::InvalidUrl
             | SignInError::NoToken(_)
             | SignInError::Secret(_) => None,
         };

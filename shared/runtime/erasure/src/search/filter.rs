@@ -17,7 +17,7 @@ use super::{
 };
 
 /// Change the number whenever a search finds more, or the layout changes. Every release also builds new filters.
-const FORMAT: &str = concat!("1 ", env!("CARGO_PKG_VERSION"));
+const FORMAT: &str = concat!("2 ", env!("CARGO_PKG_VERSION"));
 
 /// The longer sequences distinguish numbers, because a few thousand of those contain every sequence of four digits.
 const GRAM_BYTES: [usize; 2] = [BYTES_MIN, 8];
@@ -81,7 +81,7 @@ impl FilterBuilder {
     }
 
     pub fn add(&mut self, entry: &Entry) {
-        texts::in_event(entry, &mut |kind, text| {
+        texts::in_entry(entry, &mut |kind, text| {
             self.add_text(kind, text);
             None
         });

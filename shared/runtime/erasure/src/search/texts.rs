@@ -1,10 +1,13 @@
 //! Defines which strings of an event are searched. Each function passes all of them to `find`, and returns the best match.
 
-use contracts::{canonical::Digest, ids::ExecutionId};
-use journal::stored::{Entry, Raw};
-use serde_json::Value;
+use contracts::{canonical::Digest, erasure::Tombstone, ids::ExecutionId, record::RecordedEvent};
+use journal::{
+    inbox::InboxRejection,
+    stored::{Entry, Raw},
+};
+use serde_json::{Value, json};
 
-use super::Found;
+use super::{Found, decoding};
 
 /// The fields of events that contain arbitrary JSON from callers and tools.
 const DATA_FIELDS: [&str; 11] = [
@@ -46,16 +49,56 @@ impl Scope {
     }
 }
 
-pub(super) fn in_event(entry: &Entry, find: &mut Find<'_>) -> Option<Found> {
-    let Ok(Ok(payload)) = entry.recorded.as_ref().map(|it| it.event.to_json()) else {
-        return in_message(&entry.raw, find);
-    };
-    let headers = entry.raw.headers.iter();
-    let in_headers = headers
-        .filter(|(name, _)| name == "tracestate")
-        .filter_map(|(name, value)| Some(find(TextKind::Content, value)?.below(name)))
-        .max();
-    in_headers.max(in_json(&payload, Scope::Event, find))
+pub(super) fn in_entry(entry: &Entry, find: &mut Find<'_>) -> Option<Found> {
+    if let Some(stub) = entry.stub() {
+        return in_tombstone(stub.tombstone.as_ref()?, find);
+    }
+    let decoded = entry.recorded.as_ref().ok();
+    match decoded.map(|it| in_event(it, find)) {
+        Some(Ok(found)) => found,
+        Some(Err(NotJson)) | None => in_message(&entry.raw, find),
+    }
+}
+
+/// The event cannot be represented as JSON.
+pub(super) struct NotJson;
+
+pub(super) fn in_event(
+    recorded: &RecordedEvent,
+    find: &mut Find<'_>,
+) -> Result<Option<Found>, NotJson> {
+    let payload = recorded.event.to_json().map_err(|_| NotJson)?;
+    let tracestate = recorded.attributes.tracestate.as_deref();
+    let in_header =
+        tracestate.and_then(|it| Some(find(TextKind::Content, it)?.below(&"tracestate")));
+    Ok(in_header.max(in_json(&payload, Scope::Event, find)))
+}
+
+fn in_tombstone(tombstone: &Tombstone, find: &mut Find<'_>) -> Option<Found> {
+    let names = tombstone.summary.names().filter(|it| !it.1.is_omitted());
+    names
+        .filter_map(|(field, name)| Some(find(TextKind::Name, name.as_str())?.below(&field)))
+        .max()
+}
+
+/// The searched parts of a rejected inbox message.
+pub(super) struct RejectedMessage {
+    pub payload: String,
+    /// A format such as MessagePack has no word boundaries.
+    pub is_binary: bool,
+    pub fields: Value,
+}
+
+impl RejectedMessage {
+    pub fn of(rejection: &InboxRejection) -> Self {
+        let payload = rejection.decoded_payload();
+        let payload = decoding::utf16(&payload).map_or(payload, String::into_bytes);
+        Self {
+            payload: String::from_utf8_lossy(&payload).into_owned(),
+            is_binary: str::from_utf8(&payload).is_err(),
+            fields: json!({ "headers": rejection.headers, "problem": rejection.problem }),
+        }
+    }
 }
 
 pub(super) fn in_message(raw: &Raw, find: &mut Find<'_>) -> Option<Found> {

@@ -83,6 +83,7 @@ impl Wait {
             | Obstacle::EnabledSchedule
             | Obstacle::Corrupt
             | Obstacle::Related(_)
+            | Obstacle::Tombstone
             | Obstacle::NotErasable => for_history,
         })
     }

@@ -1255,7 +1255,7 @@ class ErasureCandidate(TypedDict):
     executions: int
     # The location and surroundings of a search value. Secrets are not masked.
     found: NotRequired[str]
-    # The target, or the kind and ID of data that can never be erased.
+    # The target, or the kind and ID of data that cannot be erased, such as a tombstone or the access log.
     id: str
     # True if the value is only part of a longer word, which may identify someone else.
     isPartial: NotRequired[bool]
@@ -1294,9 +1294,24 @@ class ErasurePreviewOutput(TypedDict):
     items: list[ErasureCandidate]
     # The indexes in `containing` of the values that this page found.
     matchedValues: NotRequired[list[int]]
+    # The matching requesters and approvers on this page. Pass them to `erasure.request`.
+    names: NotRequired[list[str]]
     nextCursor: NotRequired[str]
     # An opaque log position. Pass it back unchanged; do not parse or compare it.
     position: NotRequired[str]
+
+# The prefix of a search result's ID.
+RemainderKind = Literal[
+    "execution", "task", "schedule", "message", "incident", "tombstone", "principal", "policy", "skill", "hold",
+    "budget", "access"
+]
+
+
+class Remainder(TypedDict):
+    """The number of search results of one kind that a request does not erase. Their IDs can contain the values."""
+
+    count: int
+    kind: RemainderKind
 
 
 class ErasureRequestInput(TypedDict):
@@ -1307,8 +1322,12 @@ class ErasureRequestInput(TypedDict):
     # Whether to erase executions that have an unknown outcome or an open incident.
     includeUnresolved: NotRequired[bool]
     name: str
+    # The requesters and approvers that tombstones must omit. Only their fingerprints are stored.
+    names: NotRequired[list[str]]
     # Kept permanently, like the name, so it must not identify the data subject.
     reason: str
+    # The search results that are not requested, for the receipt.
+    remains: NotRequired[list[Remainder]]
     targets: list[str]
 
 
@@ -2521,6 +2540,12 @@ class BackupReport(TypedDict):
     replacedAt: NotRequired[str]
     state: BackupState
 
+
+class ChannelProblem(TypedDict):
+    # Whether the channel receives no messages.
+    isOutage: bool
+    text: str
+
 ToolState = Literal["starting", "running", "standby", "differs", "failed", "needs_sign_in", "changed", "not_installed"]
 
 
@@ -2546,6 +2571,8 @@ class ReplicaStatus(TypedDict):
     apiFailure: NotRequired[str]
     # Set only for a projector.
     backup: NotRequired[BackupReport]
+    # What keeps running channels from receiving messages or replying.
+    channelProblems: NotRequired[dict[str, list[ChannelProblem]]]
     # A fingerprint of the secrets of each running channel. It is keyed with the session key.
     channelSecrets: NotRequired[dict[str, str]]
     # The applied channels. Set only for a gateway that has a copy of this workspace's project.
@@ -3333,6 +3360,8 @@ Deputy = TypedDict("Deputy", {
 class ApproverList(TypedDict):
     """The approvers that one policy lists."""
 
+    # Those whom the same policy accepts only as deputies.
+    deputies: NotRequired[list[Eligible]]
     others: NotRequired[list[Eligible]]
     # Names from the bundle's `teams`.
     teams: NotRequired[list[str]]
@@ -3871,8 +3900,16 @@ class PrincipalRotateOutput(TypedDict):
 RetentionGetInput = dict[str, Any]
 
 
+class Fingerprint(TypedDict):
+    """The length and hash of a normalized value. Someone who guesses the value can confirm the guess."""
+
+    bytes: int
+    # The SHA-256 hash of the workspace and the value.
+    hash: str
+
+
 class PlacedLegalHold(TypedDict):
-    """Prevents the erasure of executions and tasks. A hold that lists none covers the whole workspace."""
+    """Prevents the erasure of executions and tasks. A hold without IDs or values covers the whole workspace."""
 
     executionIds: list[str]
     name: str
@@ -3880,6 +3917,8 @@ class PlacedLegalHold(TypedDict):
     placedBy: str
     reason: NotRequired[str]
     taskIds: list[str]
+    # The hold also covers all present and later data that contains one of these values.
+    values: NotRequired[list[Fingerprint]]
 
 
 class RetentionGetOutput(TypedDict):
@@ -3895,9 +3934,12 @@ class RetentionGetOutput(TypedDict):
 
 
 class RetentionHoldInput(TypedDict):
-    """`controlPlane.retention.hold`: Places a legal hold, or extends the one with this name. Without IDs, it covers the
-    whole workspace. Not in the reference contract."""
+    """`controlPlane.retention.hold`: Places a legal hold, or extends the one with this name. Without IDs or values, it
+    covers the whole workspace. Not in the reference contract."""
 
+    # Values that identify a person. The hold covers all present and later data in which `erasure.preview` finds one as
+    # a whole word, and stores only their fingerprints. Also requires `evidence.read` and `execution.read`.
+    containing: NotRequired[list[str]]
     executionIds: NotRequired[list[str]]
     name: str
     reason: NotRequired[str]

@@ -206,23 +206,49 @@ async fn erase_in_directory(args: &Args, screen: Screen) -> Result<Outcome, Fail
     };
     let setup = LocalSetup::resolve(&directory, &up_args, screen).await?;
     let selection = args.selection(Some(&setup.settings.workspace))?;
-    // A restored directory has no key yet.
-    ops::keys::checkpoint_verifier(&directory.checkpoint_key())?;
-    let signer = args.signer(&selection, &directory.checkpoint_key())?;
-    let stop = Stop::on_signals()?;
-    let children = Children::new(screen, stop.force_token());
-    let erased = stop
-        .run_until_stopped(Box::pin(up::erasure::erase(
-            &setup,
-            &selection,
-            signer.as_ref(),
-            &children,
-        )))
-        .await;
+    let signer = args.signer(&selection, &checkpoint_key(&directory)?)?;
+    let erased = erase_store(&setup, &selection, signer.as_ref(), &Stop::on_signals()?).await;
     if let Err(Failure::Interrupted) = erased {
         screen.note("store", "the erasure is incomplete: repeat the command");
     }
     erased
+}
+
+/// Erases what is due in a directory that a restore has just created. Returns the number of fulfilled targets.
+pub(super) async fn erase_due(
+    data: &Path,
+    nats_server: Option<PathBuf>,
+    screen: Screen,
+    stop: &Stop,
+) -> Result<u64, Failure> {
+    let directory = Directory::open(data)?;
+    let up_args = up::Args {
+        data: data.to_owned(),
+        nats_server,
+        ..up::Args::default()
+    };
+    let setup = LocalSetup::resolve(&directory, &up_args, screen).await?;
+    let signer = load_signer(&checkpoint_key(&directory)?, None)?;
+    let outcome = erase_store(&setup, &Selection::due(), Some(&signer), stop).await?;
+    Ok(outcome.fulfilled)
+}
+
+/// Returns the key's file. A restored directory may have none yet.
+fn checkpoint_key(directory: &Directory) -> Result<PathBuf, Failure> {
+    let file = directory.checkpoint_key();
+    ops::keys::checkpoint_verifier(&file)?;
+    Ok(file)
+}
+
+async fn erase_store(
+    setup: &LocalSetup<'_>,
+    selection: &Selection,
+    signer: Option<&CheckpointSigner>,
+    stop: &Stop,
+) -> Result<Outcome, Failure> {
+    let children = Children::new(setup.screen, stop.force_token());
+    let erasing = up::erasure::erase(setup, selection, signer, &children);
+    stop.run_until_stopped(Box::pin(erasing)).await
 }
 
 async fn erase_on_broker(args: &Args, url: &BrokerUrl) -> Result<(Outcome, bool), Failure> {

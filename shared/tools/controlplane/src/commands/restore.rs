@@ -3,9 +3,11 @@
 //!
 //! * `locations`: the source, and the storage of the restored log
 //! * `data_directory`: restores for `up`; `joined`: into a broker that `up` joins
+//! * `erasures`: those that followed a full backup
 //! * `summary`: the output
 
 mod data_directory;
+mod erasures;
 mod joined;
 mod locations;
 mod summary;
@@ -18,6 +20,7 @@ use client::{
     failure::Failure,
 };
 use contracts::{ids::WorkspaceId, time::Timestamp};
+use erasure::list::ErasureList;
 use host::clock::{Ambient as _, System};
 use journal::{
     generation::{Binding, Location, Settings},
@@ -110,6 +113,8 @@ struct Run {
     source: Source,
     /// The original's generation, once this run may have fenced it.
     fenced: Option<Binding>,
+    /// The erasures in the original's storage, once they have been read for a full backup.
+    erasures: Option<ErasureList>,
     /// What is left to the operator.
     advice: Vec<String>,
 }
@@ -146,10 +151,12 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
         screen,
         source,
         fenced: None,
+        erasures: None,
         advice: Vec::new(),
     };
     run.accepted_losses().await?;
     let stop = Stop::on_signals()?;
+    let has_directory = only_broker.is_none();
     let restored = match only_broker {
         Some(url) => {
             let restoring = Box::pin(run.restore_to_broker(url));
@@ -161,6 +168,8 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
         run.warn_if_fenced().await;
     }
     if let Some(restored) = restored? {
+        run.apply_later_erasures(&restored, has_directory, &stop)
+            .await;
         return run.print_summary(&restored);
     }
     run.print_kept_log();
@@ -218,7 +227,7 @@ impl Run {
             unfinished: self.args.unfinished,
             at: self.args.at,
         };
-        let takeover = match target {
+        let takeover = match target.clone() {
             Some(target) => Some(Box::pin(Takeover::plan(&self.source, target, purpose)).await?),
             None => None,
         };
@@ -235,6 +244,7 @@ impl Run {
         for loss in self.accepted_losses().await? {
             self.screen.note("warning", &loss);
         }
+        self.erasures = self.read_later_erasures(target).await;
         let skipped = Box::pin(restore.load(&self.source)).await?;
         let generation = match &takeover {
             Some(takeover) => Some(Box::pin(takeover.adopt(&self.source, broker)).await?),
@@ -242,7 +252,8 @@ impl Run {
         };
         self.screen.note("log", "loaded, replaying all events");
         let report = Box::pin(replay_all(broker, self.screen)).await?;
-        let summary = Box::pin(restore.finish(&self.source, report, skipped)).await?;
+        let finishing = restore.finish(&self.source, self.erasures.as_ref(), report, skipped);
+        let summary = Box::pin(finishing).await?;
         if let Some((takeover, generation)) = takeover.zip(generation) {
             Box::pin(takeover.activate(&generation, broker)).await?;
         }

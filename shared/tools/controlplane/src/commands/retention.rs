@@ -46,7 +46,7 @@ pub enum Command {
         /// Task to keep, with all of its executions; can be repeated
         #[arg(long, value_name = "ID")]
         task: Vec<TaskId>,
-        /// Keep the executions and tasks that now contain this value; can be repeated
+        /// Keep all present and later data that contains this value; can be repeated
         #[arg(long, value_name = "VALUE", conflicts_with_all = ["execution", "task"])]
         containing: Vec<String>,
         /// Keep everything in the workspace
@@ -124,6 +124,7 @@ pub async fn run(command: Command, global: &GlobalArgs) -> Result<(), Failure> {
                 name,
                 execution_ids: Some(execution).filter(|it| !it.is_empty()),
                 task_ids: Some(task).filter(|it| !it.is_empty()),
+                containing: None,
                 reason: reason.text,
             };
             api.call(OperationName::RetentionHold, &input).await?
@@ -151,53 +152,55 @@ pub async fn run(command: Command, global: &GlobalArgs) -> Result<(), Failure> {
     Ok(())
 }
 
+/// The values cover all matches. The present ones are also listed by ID, so that the hold shows what it began with.
 async fn hold_matches(
     api: &Api,
     name: LegalHoldName,
     values: Vec<String>,
     reason: Reason,
 ) -> Result<RetentionOutput, Failure> {
-    let mut executions = Vec::new();
-    let mut tasks = Vec::new();
-    for found in subject_search::containing(api, values).await? {
-        match found.id.parse() {
-            _ if !found.is_target => {}
-            _ if found.is_partial == Some(true) => eprintln!(
-                "warning: skipped {}, where the value is only part of a longer word",
-                sanitize_text(&found.id)
-            ),
-            Ok(Target::Execution(id)) => executions.push(id),
-            Ok(Target::Task(id)) => tasks.push(id),
-            Ok(Target::Message(_) | Target::Schedule(_)) | Err(_) => {
-                eprintln!(
-                    "warning: only `--all` can hold the match {}",
-                    sanitize_text(&found.id)
-                );
-            }
-        }
-    }
-    let executions = executions
-        .chunks(HELD_PER_REQUEST_MAX)
-        .map(|it| (Some(it.to_vec()), None));
-    let tasks = tasks
-        .chunks(HELD_PER_REQUEST_MAX)
-        .map(|it| (None, Some(it.to_vec())));
-    let mut output = None;
-    for (execution_ids, task_ids) in executions.chain(tasks) {
+    let hold = async |execution_ids, task_ids, containing| {
         let input = HoldInput {
             name: name.clone(),
             execution_ids,
             task_ids,
+            containing,
             reason: reason.text.clone(),
         };
-        output = Some(api.call(OperationName::RetentionHold, &input).await?);
+        api.call::<RetentionOutput>(OperationName::RetentionHold, &input)
+            .await
+    };
+    let mut output = hold(None, None, Some(values.clone())).await?;
+    let mut executions = Vec::new();
+    let mut tasks = Vec::new();
+    let mut has_matches = false;
+    for found in subject_search::containing(api, values).await? {
+        match found.id.parse() {
+            _ if !found.is_target => continue,
+            _ if found.is_partial == Some(true) => {
+                eprintln!(
+                    "warning: skipped {}, where the value is only part of a longer word",
+                    sanitize_text(&found.id)
+                );
+                continue;
+            }
+            Ok(Target::Execution(id)) => executions.push(id),
+            Ok(Target::Task(id)) => tasks.push(id),
+            Ok(Target::Message(_) | Target::Schedule(_)) | Err(_) => {}
+        }
+        has_matches = true;
     }
-    let output = output.ok_or_else(|| {
-        Failure::Unsuccessful(
-            "no execution or task contains these values, so nothing is held".to_owned(),
-        )
-    })?;
-    eprintln!("the hold does not store the values: repeat this command to cover later data");
+    for ids in executions.chunks(HELD_PER_REQUEST_MAX) {
+        output = hold(Some(ids.to_vec()), None, None).await?;
+    }
+    for ids in tasks.chunks(HELD_PER_REQUEST_MAX) {
+        output = hold(None, Some(ids.to_vec()), None).await?;
+    }
+    if !has_matches {
+        eprintln!(
+            "warning: no data contains these values yet, so the hold covers only later data: check their spelling"
+        );
+    }
     Ok(output)
 }
 

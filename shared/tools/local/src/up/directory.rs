@@ -34,7 +34,7 @@ const EXAMPLE: &str = r#"{
 "#;
 
 /// The broker's store.
-pub(super) const STORE: &str = "broker/data";
+pub const STORE: &str = "broker/data";
 
 pub(super) const ADDRESSES: &str = "addresses.json";
 const LOCK: &str = "lock";

@@ -5,6 +5,7 @@ use contracts::{
     event::Service, ids::WorkspaceId, operations::access::AccessKind, time::Timestamp,
 };
 use edge::config::archive;
+use erasure::list::ErasureList;
 use host::failpoint;
 use journal::{
     format_error_chain,
@@ -15,7 +16,7 @@ use replay::{Report, report::LISTED_MAX};
 use serde::Serialize;
 
 use super::{
-    connections, epoch, executions, retention, rollback,
+    connections, epoch, erasures, executions, retention, rollback,
     schedules::{self, MissedRuns},
     snapshot_error,
     source::Source,
@@ -74,6 +75,10 @@ pub struct RestoreSummary {
     /// The workspaces in which a legal hold now suspends erasure.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub held: Vec<WorkspaceId>,
+    /// The number of restored targets that had been erased after a full backup, and whose erasure is requested again.
+    /// Absent if those erasures are unknown.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub erased_again: Option<u64>,
     /// The workspaces in which nothing runs until an operator has reviewed the restore.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub awaiting_review: Vec<WorkspaceId>,
@@ -165,6 +170,7 @@ impl Restore<'_> {
     pub async fn finish(
         &self,
         source: &Source,
+        later_erasures: Option<&ErasureList>,
         mut replay: Report,
         skipped: u64,
     ) -> Result<RestoreSummary, Failure> {
@@ -208,6 +214,10 @@ impl Restore<'_> {
                 cancelled = replay.summary.unfinished;
             }
         }
+        let erased_again = match later_erasures {
+            Some(list) => Some(Box::pin(erasures::request(broker, list)).await?),
+            None => None,
+        };
         replay.unfinished.truncate(LISTED_MAX);
         Ok(RestoreSummary {
             recovered_until: taken_at,
@@ -215,6 +225,7 @@ impl Restore<'_> {
             cancelled,
             left_out: skipped,
             held,
+            erased_again,
             awaiting_review,
             replay,
         })

@@ -22,6 +22,7 @@ pub(super) async fn hold(broker: &BrokerSettings) -> Result<Vec<WorkspaceId>, Fa
         name: RESTORE_HOLD.parse().map_err(anyhow::Error::new)?,
         execution_ids: BTreeSet::new(),
         task_ids: BTreeSet::new(),
+        values: BTreeSet::new(),
     };
     let request = RetentionChanged {
         change: RetentionChange::Held(hold),

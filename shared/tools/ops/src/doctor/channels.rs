@@ -1,4 +1,4 @@
-//! Reports the channels of the applied project that cannot receive messages, and why.
+//! Reports the channels of the applied project that cannot receive messages or reply, and why.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -8,26 +8,41 @@ use client::{
     context::Context,
 };
 use contracts::{
-    canonical::Digest, ids::ChannelName, operations::health::ReplicaStatus, problem::Problem,
+    canonical::Digest,
+    ids::ChannelName,
+    operations::health::{ReplicaStatus, TokenState},
+    problem::Problem,
     wording::sanitize_text,
 };
 use futures::future::join_all;
 use reqwest::{Client, StatusCode};
 use serde::Deserialize as _;
 
-use super::{finding::Finding, runners, services, setup::Setup};
+use super::{
+    finding::{Finding, State},
+    runners, services,
+    setup::Setup,
+};
 
 const TIMEOUT: Duration = Duration::from_secs(5);
 
+/// The gateway waits up to 10 seconds for the provider.
+const TOKEN_TEST_TIMEOUT: Duration = Duration::from_secs(15);
+
 pub async fn check(setup: &Setup) -> Vec<Finding> {
     match setup.api("admin").zip(setup.context.as_ref()) {
-        Some((api, context)) => findings(&api, context).await,
+        Some((api, context)) => inspect(&api, context, true).await,
         None => Vec::new(),
     }
 }
 
-/// Returns nothing if the caller may not read the policy.
+/// Returns only problems and warnings, and contacts no provider.
 pub async fn findings(api: &Api, context: &Context) -> Vec<Finding> {
+    inspect(api, context, false).await
+}
+
+/// Returns nothing if the caller may not read the policy.
+async fn inspect(api: &Api, context: &Context, tests_tokens: bool) -> Vec<Finding> {
     let Ok(policy) = calls::policy(api, None, None).await else {
         return Vec::new();
     };
@@ -52,12 +67,56 @@ pub async fn findings(api: &Api, context: &Context) -> Vec<Finding> {
         }
     }
     findings.extend(names.keys().filter_map(|it| compare_secrets(&replicas, it)));
-    if !findings.is_empty() {
-        return findings;
+    if findings.is_empty() {
+        // The ingress may not lead to those gateways.
+        let probes = names.keys().map(|name| probe(&http, api, name));
+        findings.extend(join_all(probes).await.into_iter().flatten());
     }
-    // The ingress may not lead to those gateways.
-    let probes = names.keys().map(|name| probe(&http, api, name));
-    join_all(probes).await.into_iter().flatten().collect()
+    findings.extend(replicas.iter().flat_map(reported_problems));
+    if tests_tokens {
+        let tests = names.keys().map(|name| test_token(&http, api, name));
+        findings.extend(join_all(tests).await.into_iter().flatten());
+    }
+    findings
+}
+
+fn reported_problems(replica: &ReplicaStatus) -> Vec<Finding> {
+    let mut findings = Vec::new();
+    for (name, problems) in replica.channel_problems.iter().flatten() {
+        for problem in problems {
+            let text = format!("channel `{name}` on {}: {}", replica.host, problem.text);
+            findings.push(Finding {
+                state: if problem.is_outage {
+                    State::Wrong
+                } else {
+                    State::Warning
+                },
+                text: sanitize_text(&text),
+                advice: None,
+            });
+        }
+    }
+    findings
+}
+
+/// Returns `None` if the channel is not running, which the other checks report.
+async fn test_token(http: &Client, api: &Api, name: &ChannelName) -> Option<Finding> {
+    let url = api.console_url(&format!("/channels/{name}/token-test"));
+    let response = http.post(&url).timeout(TOKEN_TEST_TIMEOUT).send().await;
+    Some(match response.ok()?.json().await.ok()? {
+        TokenState::Accepted => Finding::ok(format!(
+            "channel `{name}` is running, and its provider accepts its token"
+        )),
+        TokenState::Untested => Finding::ok(format!("channel `{name}` is running")),
+        TokenState::Rejected => Finding::problem(
+            format!("the provider rejects the token of channel `{name}`, so it cannot reply"),
+            "replace its `token`; the gateway's log has the provider's error",
+        ),
+        TokenState::Unreachable => Finding::problem(
+            format!("channel `{name}` cannot reach its provider"),
+            "check its `apiUrl` and the gateway's network; the gateway's log has the error",
+        ),
+    })
 }
 
 fn compare_secrets(replicas: &[ReplicaStatus], name: &ChannelName) -> Option<Finding> {

@@ -2,7 +2,7 @@ import { useState } from 'preact/hooks';
 import { errorMessage } from '../../api/client';
 import { invoke } from '../../api/invoke';
 import { countOf } from '../../model/count';
-import { type Candidate, permanentText, recordName, targetGroups } from '../../model/retention';
+import { type Candidate, permanentText, recordName, remainders, targetGroups } from '../../model/retention';
 import { FormDialog, TextField, type Values } from '../../parts/form-dialog';
 import { EmptyState } from '../../parts/load';
 import { Section } from '../../parts/settings';
@@ -21,7 +21,7 @@ export function ErasureMatches({
   clear: () => void;
   refresh: () => void;
 }) {
-  const { items, containing, unmatched, includeUnresolved } = matches;
+  const { items, containing, unmatched, names, includeUnresolved } = matches;
   const [choices, setChoices] = useState<Record<string, boolean>>({});
   const [count, setCount] = useState(PAGE);
   const [isConfirming, setConfirming] = useState(false);
@@ -32,10 +32,11 @@ export function ErasureMatches({
   const send = async ({ text }: Values) => {
     const name = recordName(text('name'), containing);
     const reason = permanentText('reason', text('reason'), containing);
+    const remains = containing.length > 0 ? remainders(items.filter((item) => !isSelected(item))) : undefined;
     let stored = 0;
     try {
       for (const targets of targetGroups(selected.map(({ id }) => id))) {
-        await invoke('erasure.request', { name, reason, targets, includeUnresolved });
+        await invoke('erasure.request', { name, reason, targets, includeUnresolved, names, remains });
         stored += targets.length;
       }
     } catch (error) {
@@ -132,7 +133,7 @@ export function ErasureMatches({
           {includeUnresolved && (
             <p class="note">Executions with an unknown outcome or an open incident are erased too.</p>
           )}
-          {permanent > 0 && <p class="note">{countOf(permanent, 'other result')} can never be erased.</p>}
+          {permanent > 0 && <p class="note">{countOf(permanent, 'other result')} cannot be erased.</p>}
           <TextField
             name="name"
             label="Name"

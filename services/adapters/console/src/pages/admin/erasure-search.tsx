@@ -2,13 +2,15 @@ import { useEffect, useState } from 'preact/hooks';
 import { may } from '../../api/client';
 import { allPages, invoke } from '../../api/invoke';
 import { InvalidField } from '../../model/form-input';
-import { bestMatches, type Candidate, parseTargets, targetGroups } from '../../model/retention';
+import { bestMatches, type Candidate, parseTargets, searchValues, targetGroups } from '../../model/retention';
 import { FormDialog, TextField, type Values } from '../../parts/form-dialog';
 
 /** Search values are personal data, so they exist only in memory and in request bodies. */
 export interface Matches {
   containing: string[];
   unmatched: string[];
+  /** The matching requesters and approvers, which tombstones must omit. */
+  names: string[];
   includeUnresolved: boolean;
   items: Candidate[];
 }
@@ -24,9 +26,7 @@ export function ErasureSearch({
   useEffect(() => () => control.abort(), []);
   const maySearch = may('evidence.read') && may('execution.read');
   const search = async ({ text }: Values) => {
-    const containing = text('containing')
-      .split(/\s*\n\s*/)
-      .filter(Boolean);
+    const containing = searchValues(text('containing'));
     const targets = parseTargets(text('targets'));
     if (containing.length + targets.length === 0) {
       throw new InvalidField(maySearch ? 'containing' : 'targets', 'Specify the data to find.');
@@ -45,6 +45,7 @@ export function ErasureSearch({
     onFound({
       containing,
       unmatched,
+      names: [...new Set(pages.flatMap((page) => page.names ?? []))],
       includeUnresolved,
       items: bestMatches(pages.flatMap(({ items }) => items)),
     });

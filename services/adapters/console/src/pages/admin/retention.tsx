@@ -5,7 +5,7 @@ import { invoke } from '../../api/invoke';
 import type { Output } from '../../api/types';
 import { countOf } from '../../model/count';
 import { InvalidField, splitList } from '../../model/form-input';
-import { describePeriod, parsePeriod, permanentText, recordName } from '../../model/retention';
+import { describePeriod, parsePeriod, permanentText, recordName, searchValues } from '../../model/retention';
 import { Acknowledge, FormDialog, SelectField, TextField, type Values } from '../../parts/form-dialog';
 import { EmptyState, useLoad } from '../../parts/load';
 import { LoadStatus, Row, Section } from '../../parts/settings';
@@ -97,16 +97,22 @@ function Scope({ hold }: { hold: Output<'retention.get'>['legalHolds'][number] }
     ...hold.executionIds.map((id) => `execution:${id}`),
     ...hold.taskIds.map((id) => `task:${id}`),
   ];
-  if (targets.length === 0) return <p>Covers the whole workspace</p>;
+  const values = hold.values?.length ?? 0;
+  if (targets.length + values === 0) return <p>Covers the whole workspace</p>;
   return (
-    <details>
-      <summary>Covers {countOf(targets.length, 'item')}</summary>
-      {targets.map((id) => (
-        <p key={id}>
-          <TargetLink id={id} />
-        </p>
-      ))}
-    </details>
+    <>
+      {values > 0 && <p>Covers all present and later matches of {countOf(values, 'search value')}</p>}
+      {targets.length > 0 && (
+        <details>
+          <summary>Covers {countOf(targets.length, 'item')}</summary>
+          {targets.map((id) => (
+            <p key={id}>
+              <TargetLink id={id} />
+            </p>
+          ))}
+        </details>
+      )}
+    </>
   );
 }
 
@@ -144,14 +150,18 @@ function SetPeriod({ close }: { close: () => void }) {
 
 function PlaceHold({ close }: { close: () => void }) {
   const [scope, setScope] = useState('executionIds');
+  const isPerson = scope === 'containing';
   const place = ({ text }: Values) => {
-    const ids = splitList(text(scope));
-    // Without IDs, the hold would cover the whole workspace.
-    if (scope && ids.length === 0) throw new InvalidField(scope, 'Enter at least one ID.');
+    const entries = isPerson ? searchValues(text(scope)) : splitList(text(scope));
+    // Without entries, the hold would cover the whole workspace.
+    if (scope && entries.length === 0) {
+      throw new InvalidField(scope, `Enter at least one ${isPerson ? 'value' : 'ID'}.`);
+    }
+    const searched = isPerson ? entries : [];
     return invoke('retention.hold', {
-      name: recordName(text('name')),
-      reason: permanentText('reason', text('reason')),
-      ...(scope ? { [scope]: ids } : {}),
+      name: recordName(text('name'), searched),
+      reason: permanentText('reason', text('reason'), searched),
+      ...(scope ? { [scope]: entries } : {}),
     });
   };
   return (
@@ -169,10 +179,19 @@ function PlaceHold({ close }: { close: () => void }) {
         options={[
           ['executionIds', 'Specific executions'],
           ['taskIds', 'Specific tasks'],
+          ['containing', 'A person’s present and later data'],
           ['', 'The whole workspace'],
         ]}
       />
-      {scope && (
+      {isPerson && (
+        <TextField
+          name="containing"
+          label="Values that identify the person"
+          hint="One per line, such as an email address or a customer number. Include every spelling."
+          isMultiline
+        />
+      )}
+      {scope && !isPerson && (
         <TextField
           name={scope}
           label={scope === 'taskIds' ? 'Task IDs' : 'Execution IDs'}

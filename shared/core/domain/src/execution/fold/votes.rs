@@ -151,8 +151,9 @@ pub(super) fn approvers_changed(
     let mut blocks = step.block.iter_mut().chain(earlier);
     let block = blocks.find(|it| it.opened.block_id == event.block_id);
     let block = block.ok_or("the step has no such approval request")?;
-    let eligible = &mut Arc::make_mut(&mut block.opened).approval.eligible;
-    *eligible = &(&*eligible - &event.removed) | &event.added;
+    let rule = &mut Arc::make_mut(&mut block.opened).approval;
+    rule.eligible = &(&rule.eligible - &event.removed) | &event.added;
+    rule.deputies.retain(|it| !event.removed.contains(&it.who));
     block.approvers_as_of = event.catalogue;
     Ok(())
 }

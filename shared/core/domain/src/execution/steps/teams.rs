@@ -25,17 +25,16 @@ pub(super) fn change_event(
     (step, state): (&StepId, &Step),
     context: &Context<'_>,
 ) -> Option<Event> {
-    let (block, current) = state
+    let (block, Change { added, removed }) = state
         .approval_requests()
         .find_map(|it| Some((it, changed_approvers(known, it, context.catalogue)?)))?;
-    let recorded = &block.opened.approval.eligible;
     let event = ApproversChanged {
         execution_id: known.id,
         run_id: run.id(known.id),
         step_id: step.clone(),
         block_id: block.opened.block_id,
-        added: &current - recorded,
-        removed: recorded - &current,
+        added,
+        removed,
         changed_at: context.now,
         catalogue: context.catalogue.sequence(),
         rules: RULES_VERSION,
@@ -43,19 +42,26 @@ pub(super) fn change_event(
     Some(event.into())
 }
 
-/// Returns the approvers of a request according to `catalogue`, unless the request already has them or newer ones.
+struct Change {
+    added: BTreeSet<Eligible>,
+    removed: BTreeSet<Eligible>,
+}
+
+/// Returns how `catalogue` changes the approvers of a request, unless the request already has them or newer ones.
 fn changed_approvers(
     known: &ExecutionState,
     block: &Block,
     catalogue: &Catalogue,
-) -> Option<BTreeSet<Eligible>> {
+) -> Option<Change> {
     let rule = &block.opened.approval;
     if catalogue.sequence() < block.approvers_as_of {
         return None;
     }
     let bundle = &catalogue.active_policy(&known.workspace)?.bundle;
-    rule.current_approvers(bundle)
-        .filter(|current| *current != rule.eligible)
+    let current = rule.current_approvers(bundle)?;
+    let added = &current - &rule.eligible;
+    let removed = &(&rule.eligible - &current) | &rule.former_deputies(bundle);
+    (!added.is_empty() || !removed.is_empty()).then_some(Change { added, removed })
 }
 
 impl ExecutionState {

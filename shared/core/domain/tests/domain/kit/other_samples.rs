@@ -91,6 +91,8 @@ pub fn sample(name: EventName, world: &World) -> Event {
             name: "privacy-12".parse().unwrap(),
             targets: [].into(),
             include_unresolved: false,
+            names: [].into(),
+            remains: None,
             by,
             reason: "Request 12".to_owned(),
             requested_at: time,

@@ -6,7 +6,10 @@ use std::{
 };
 
 use bytes::Bytes;
-use contracts::{position::StreamId, time::Timestamp};
+use contracts::{
+    position::{Position, StreamId},
+    time::Timestamp,
+};
 use serde_json::json;
 use tokio::{
     io::{AsyncWriteExt as _, DuplexStream, duplex},
@@ -22,10 +25,11 @@ use super::{
 };
 use crate::{
     archive::WindowSize,
-    generation::{Generation, StorageError, StoredArchive},
+    erased::PendingErasure,
+    generation::{Generation, StorageError, StoredArchive, window_file},
     jetstream::{JetStreamJournal, recovery_point::RecoveryPoint},
     layout::StreamCount,
-    stored::StoredMessage,
+    stored::{Entry, StoredMessage},
 };
 
 /// A recovery point of a generation.
@@ -178,6 +182,30 @@ impl Recovery {
         };
         let messages = self.archive.generation.read_segment(first).await?;
         Ok(messages.first().and_then(|it| it.stored_at))
+    }
+
+    /// Passes the catalog, and then the stubs of the other streams, to `visit`. Returns the erasures that have no stubs yet.
+    pub async fn read_erasures(
+        &self,
+        mut visit: impl FnMut(&Entry),
+    ) -> Result<Vec<PendingErasure>, StorageError> {
+        let generation = &self.archive.generation;
+        // A deletion writes the stubs before it removes its file, so this order misses nothing.
+        let pending = generation.erasures().await?;
+        let mut streams = Vec::from_iter(&self.archive.windows);
+        streams.sort_by_key(|it| *it.0 != StreamId::Catalogue);
+        for (&stream, &archived) in streams {
+            let windows = (0..archived).map(|index| window_file(stream, index));
+            let live = self.segments.get(&stream.name()).into_iter().flatten();
+            for name in windows.chain(live.cloned()) {
+                for StoredMessage { sequence, raw, .. } in generation.read_segment(&name).await? {
+                    if stream == StreamId::Catalogue || raw.stub().is_some() {
+                        visit(&Entry::new(Position { stream, sequence }, raw));
+                    }
+                }
+            }
+        }
+        Ok(pending)
     }
 
     /// Creates the stream of one of the snapshots, like [`SnapshotClient::restore`].

@@ -3,6 +3,7 @@
 mod cluster;
 mod during_backup;
 mod online;
+mod people;
 mod piped_key;
 mod requests;
 pub mod residue;
@@ -103,6 +104,11 @@ pub fn erase(world: &World, options: &[&str]) -> Answer {
 pub async fn stop_when_idle(world: &World) {
     world.run_hello();
     world.stop().await;
+}
+
+/// Afterward, a restore of a full backup cannot know the later erasures.
+fn lose_storage(world: &World) {
+    fs::remove_dir_all(world.path("storage")).unwrap();
 }
 
 /// Starts an erasure run in `up`, and returns its result.
@@ -227,6 +233,8 @@ async fn a_subject_disappears_and_the_proof_remains() {
         save(&world, "erasures.jsonl", &["report", "erasures", "--json"]),
         directory(),
     );
+    world.stop().await;
+    lose_storage(&world);
     restore(Path::new(&before), &data_in(restored.path()), &[])
         .exits(0)
         .stdout_has("erase --repeat");

@@ -2,8 +2,8 @@
 
 use client::{api::Api, failure::Failure};
 use contracts::{
-    erasure::Target,
-    ids::ErasureName,
+    erasure::{Remainder, RemainderKind, Target},
+    ids::{ErasureName, PrincipalId},
     operations::erasure::{
         ErasureCandidate, ListInput, ListOutput, PreviewInput, RequestInput, RequestOutput,
         TARGETS_MAX,
@@ -21,7 +21,7 @@ use terminal::{
 use super::describe;
 use crate::{
     arguments::parse_reason,
-    subject_search::{Candidates, containing, preview},
+    subject_search::{Preview, containing, preview},
 };
 
 #[derive(Debug, clap::Args)]
@@ -53,6 +53,13 @@ pub struct Args {
     /// Do not prompt for confirmation
     #[arg(long, short)]
     yes: bool,
+}
+
+/// The results of a request's search and of its targets' inspection.
+struct Selection {
+    selected: Vec<ErasureCandidate>,
+    skipped: Vec<ErasureCandidate>,
+    names: Vec<PrincipalId>,
 }
 
 fn parse_target(text: &str) -> Result<Target, String> {
@@ -89,7 +96,11 @@ pub async fn run(session: &Session, args: Args) -> Result<(), Failure> {
     let screen = session.screen;
     let reason = args.reason.clone().unwrap_or_default();
     args.check_permanent_text(&reason)?;
-    let (selected, skipped) = args.select(&session.api).await?;
+    let Selection {
+        selected,
+        skipped,
+        names,
+    } = args.select(&session.api).await?;
     let lines = [("erase", &selected), ("skip", &skipped)]
         .into_iter()
         .flat_map(|(verb, items)| items.iter().map(move |it| render(verb, it)));
@@ -123,6 +134,8 @@ pub async fn run(session: &Session, args: Args) -> Result<(), Failure> {
         .iter()
         .filter_map(|it| it.id.parse().ok())
         .collect();
+    let remaining = skipped.iter().filter(|it| it.is_partial == Some(false));
+    let remains = Remainder::of_results(remaining.map(|it| it.id.as_str()));
     let mut last: Option<RequestOutput> = None;
     for targets in targets.chunks(TARGETS_MAX) {
         let input = RequestInput {
@@ -130,6 +143,8 @@ pub async fn run(session: &Session, args: Args) -> Result<(), Failure> {
             targets: targets.to_vec(),
             reason: reason.clone(),
             include_unresolved: Some(args.include_unresolved),
+            names: (!names.is_empty()).then(|| names.clone()),
+            remains: (!args.containing.is_empty()).then(|| remains.clone()),
         };
         let output = session
             .api
@@ -152,12 +167,16 @@ pub async fn run(session: &Session, args: Args) -> Result<(), Failure> {
     })?;
     let outlook = outlook(&session.api, args.name, &selected).await;
     screen.print_result(&output, || {
-        format!("{}\n{outlook}", describe(&output.request))
+        let mut lines = vec![describe(&output.request)];
+        lines.extend(remains.iter().map(|it| format!("a value remains in {it}")));
+        lines.push(outlook);
+        lines.join("\n")
     });
     let permanent: Vec<_> = skipped
         .iter()
         .filter(|it| !it.is_target && it.is_partial == Some(false))
         .map(|it| it.id.as_str())
+        .filter(|id| RemainderKind::of_result(id) != Some(RemainderKind::Access))
         .collect();
     if permanent.is_empty() {
         return Ok(());
@@ -212,23 +231,24 @@ impl Args {
         Ok(())
     }
 
-    /// Returns the candidates to request, and the others.
-    async fn select(
-        &self,
-        api: &Api,
-    ) -> Result<(Vec<ErasureCandidate>, Vec<ErasureCandidate>), Failure> {
+    async fn select(&self, api: &Api) -> Result<Selection, Failure> {
         let input = |containing, targets| PreviewInput {
             containing,
             targets,
             include_unresolved: Some(self.include_unresolved),
             cursor: None,
         };
-        let mut candidates = Candidates::new();
-        if !self.containing.is_empty() {
-            candidates = preview(api, input(Some(self.containing.clone()), None)).await?;
-        }
+        let Preview {
+            mut candidates,
+            names,
+        } = if self.containing.is_empty() {
+            Preview::default()
+        } else {
+            preview(api, input(Some(self.containing.clone()), None)).await?
+        };
         for targets in self.targets.chunks(TARGETS_MAX) {
-            candidates.extend(preview(api, input(None, Some(targets.to_vec()))).await?);
+            let inspected = preview(api, input(None, Some(targets.to_vec()))).await?;
+            candidates.extend(inspected.candidates);
         }
         let except: Vec<_> = self.except.iter().map(ToString::to_string).collect();
         if let Some(id) = except.iter().find(|it| !candidates.contains_key(*it)) {
@@ -242,11 +262,16 @@ impl Args {
                 it.found = None;
             }
         }
-        Ok(candidates.into_values().partition(|it| {
+        let (selected, skipped) = candidates.into_values().partition(|it| {
             it.is_target
                 && !except.contains(&it.id)
                 && (self.include_partial || it.is_partial != Some(true))
-        }))
+        });
+        Ok(Selection {
+            selected,
+            skipped,
+            names: names.into_iter().collect(),
+        })
     }
 }
 

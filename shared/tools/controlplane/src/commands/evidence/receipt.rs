@@ -32,6 +32,22 @@ fn render(receipt: &Receipt) -> String {
         lines.push("requested, but not erased:".to_owned());
         lines.extend(receipt.not_erased.iter().map(|it| format!("  {it}")));
     }
+    lines.push(match receipt.omitted_names {
+        0 => "the tombstones keep the names of the requesters and approvers".to_owned(),
+        names => format!(
+            "the tombstones omit {}, and keep those of other requesters and approvers",
+            count(names, "requested name")
+        ),
+    });
+    match receipt.remains.as_deref() {
+        None => lines
+            .push("the request reported no search, so the person may appear elsewhere".to_owned()),
+        Some([]) => lines.push("the requester's search found the values nowhere else".to_owned()),
+        Some(remains) => {
+            lines.push("the requester's search also found the values in:".to_owned());
+            lines.extend(remains.iter().map(|it| format!("  {it}")));
+        }
+    }
     lines.push("the receipt is the signer's statement, and does not cover full backups, exports or other copies".to_owned());
     lines.join("\n")
 }

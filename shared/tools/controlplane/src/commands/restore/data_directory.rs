@@ -123,6 +123,10 @@ impl Run {
         } else {
             Some(Box::pin(self.restore(&broker, replicas, target)).await?)
         };
+        // Other backups may have data that this log lacks.
+        if let Some(list) = self.erasures.as_ref().filter(|it| !it.is_empty()) {
+            ops::erasure::write_list(list, directory.root())?;
+        }
         // Replay has already reported a catalog that cannot be read.
         if let Ok(catalogue) = ops::log::catalogue(&broker.required_options(OPERATOR)?).await {
             let advice = up::identities::adopt(&setup, &broker, &catalogue).await?;

@@ -23,12 +23,6 @@ pub(super) async fn open_source(args: &Args, screen: Screen) -> Result<Source, F
                 "backup",
                 &format!("taken at {}, all snapshots verified", source.taken_at()),
             );
-            if !args.after_erase {
-                screen.note(
-                    "warning",
-                    "this restores any data that was erased after that time",
-                );
-            }
             return Ok(source);
         }
         if !directory.is_dir() {

@@ -105,10 +105,6 @@ impl Run {
     fn describe_losses(&self, restored: &RestoreSummary) -> Vec<String> {
         let mut lines =
             vec!["repeat any later revocations, legal holds and erasure requests".to_owned()];
-        // An erasure rewrites the storage, but no full backup.
-        if self.source.backup().is_some() {
-            lines.push("data that was erased after the backup is readable again: before you start, run `erase --repeat` with the original's `erasures.jsonl` or `report erasures --json`".to_owned());
-        }
         for workspace in &restored.held {
             lines.push(format!("erasure is suspended in `{workspace}`: when you have repeated them, run `retention release {RESTORE_HOLD}`"));
         }

@@ -24,6 +24,7 @@ operations! {
     RetentionHold = "controlPlane.retention.hold", retention::HoldInput => retention::RetentionOutput,
         command(Grant::RetentionManage) {
             section: Section::Extension,
+            pii: &["containing"],
             errors: &[Code::ExecutionNotFound, Code::TaskNotFound, Code::Erased],
             emits: &[EventName::RetentionChanged],
             example: || json!({ "name": "case-12", "reason": "Pending litigation" }),
@@ -44,7 +45,7 @@ operations! {
         query(Grant::ErasureRequest) {
             section: Section::Extension,
             pii: &["containing"],
-            output_pii: &["items/*/found"],
+            output_pii: &["items/*/found", "names"],
             errors: &[
                 Code::ErasureNotFound, Code::ExecutionNotFound, Code::TaskNotFound, Code::ScheduleNotFound,
                 Code::PositionNotReached,
@@ -54,6 +55,7 @@ operations! {
     ErasureRequest = "controlPlane.erasure.request", erasure::RequestInput => erasure::RequestOutput,
         command(Grant::ErasureRequest) {
             section: Section::Extension,
+            pii: &["names"],
             errors: &[
                 Code::ErasureNotFound, Code::ExecutionNotFound, Code::TaskNotFound, Code::ScheduleNotFound,
                 Code::Erased,

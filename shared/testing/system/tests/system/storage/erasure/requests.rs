@@ -165,13 +165,13 @@ async fn a_restore_suspends_erasure_except_for_repetitions() {
     let (data, list) = (data_in(restored.path()), world.path("erasures.jsonl"));
     restore(Path::new(&before), &data, &[])
         .exits(0)
-        .stdout_has("retention release restore");
+        .stdout_has_all(&["retention release restore", "erased 1 of them again"]);
     run(&mut erase_command(
         &data,
         &["--repeat", list.to_str().unwrap()],
     ))
     .exits(0)
-    .stdout_has_all(&["erased 1 execution,", "lacks 1 of"]);
+    .stdout_has_all(&["erased 0 executions,", "lacks 1 of"]);
     run(&mut erase_command(&data, &["--due"]))
         .exits(1)
         .stdout_has("`restore`");
@@ -213,9 +213,9 @@ async fn a_receipt_names_what_a_legal_hold_has_kept() {
 
     let preserve = |value| world.type_in(&["retention", "hold", "case-1", "--containing", value]);
     preserve("C-104")
-        .exits(1)
+        .exits(0)
         .stderr_has("part of a longer word")
-        .stderr_has("nothing is held");
+        .stderr_has("covers only later data");
     preserve("C-1042").exits(0).stdout_has(&held);
     let short = format!("execution:{}", held.split_at(13).0);
     world

@@ -166,14 +166,16 @@ async fn the_list_of_erasures_covers_all_workspaces() {
         .stdout_has("erased 1 execution");
 
     let (data, list) = (data_in(restored.path()), world.path("erasures.jsonl"));
-    restore(Path::new(&before), &data, &[]).exits(0);
+    restore(Path::new(&before), &data, &[])
+        .exits(0)
+        .stdout_has("erased 2 of them again");
+    assert!(!contains(&data, SUBJECT));
     run(&mut erase_command(
         &data,
         &["--repeat", list.to_str().unwrap()],
     ))
     .exits(0)
-    .stdout_has("erased 2 executions");
-    assert!(!contains(&data, SUBJECT));
+    .stdout_has("nothing was erased");
     world = World::up_in(restored).await;
     world.replays_without_differences();
 }
