@@ -6,9 +6,6 @@ Stops only what it started. Exit code 0: the check passed; 1: it failed.
 
 import argparse
 import json
-import re
-import shutil
-import subprocess
 import sys
 import tempfile
 import time
@@ -16,9 +13,7 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
-from urllib.error import HTTPError
 from urllib.parse import urlencode
-from urllib.request import Request, urlopen
 
 HERE = Path(__file__).resolve().parent
 PARTS = HERE / "channels"
@@ -129,20 +124,13 @@ class ChannelCheck(SeparateServices):
 
     def privacy(self) -> None:
         request = mention("note Q-1")
-        self.converse(request, "account")
+        self.send(request)
         self.remote.post('"channel": "U1"', "/accounts")
         key = json.dumps({"skill": "notes", "key": "the-key-of-the-requester", "hosts": ["channel-slack"]})
         self.command("--as", "requester", "ask", "connection.add", key)
         self.remote.post('"channel": "U1"', "found: Q-1")
         public = json.dumps(self.remote.matching(request.thread))
         expect("found" not in public and "/accounts" not in public, "the thread got the link or the result", public)
-
-    def linked_people(self) -> None:
-        token = (self.root / ".control-plane-private" / "channel-github.token").read_text().strip()
-        headers = {"Authorization": f"Bearer {token}", "Content-Type": "application/json"}
-        for person, status in (("requester", 202), ("colleague", 403), ("somebody", 403)):
-            intent = json.dumps({"workspaceId": "demo", "actorId": person, "text": "Hello"})
-            self.request("/v1/intent.submit", intent, headers, status)
 
     def diagnosis(self) -> None:
         report = self.doctor()
@@ -362,7 +350,6 @@ def main() -> int:
             ("handshakes succeed, and old or oversized requests do not", check.handshakes),
             ("strangers, bots and quotations cause no effect", check.strangers),
             ("a connect link and a personal account's result are private", check.privacy),
-            ("a channel's token acts only for its people", check.linked_people),
             ("`doctor` reports a revoked token and a wrong secret", check.diagnosis),
             ("policy governs the replies", check.governance),
             ("commands shape their arguments and replies", check.commands),

@@ -166,7 +166,8 @@ class Story(Check):
         self.until(lambda: {corrected, held} <= self.inbox("bob") | self.inbox("ann"), "a call is in no inbox")
         expect("/refund/20" not in Desk.received, "the vote of someone who left released a held call")
         expect(not self.succeeds("bob", "execution", "get", cancelled), "a new member reads a call that had ended")
-        self.approve("bob", held)
+        for person in ("ann", "bob"):
+            self.approve(person, held)
         for execution in (held, batch):
             self.reach(execution, "completed")
         expect("/refund/10" not in Desk.received, "the inputs from before the correction ran")

@@ -10,7 +10,7 @@ from urllib.parse import urlencode
 import senders
 from channel_site import ChannelSite
 from harness import expect
-from senders import Json, mention, telegram
+from senders import Json, mention, telegram, webhook
 from stand_in import WITHIN_S
 
 
@@ -32,6 +32,7 @@ class SeparateServices(ChannelSite):
         self.env |= {"SECRET": senders.SECRET, "TOKEN": senders.TOKEN}
         self.start()
         apply(1)
+        self.check_token()
         write(self.root / "served.yaml", 1)
         log = self.root / "bridge.log"
         command = ["controlplane", "bridge", "project", "--project", "served.yaml", "--channels", "127.0.0.1:0"]
@@ -51,6 +52,14 @@ class SeparateServices(ChannelSite):
         with self.remote.changed:
             self.send(self.unreported)
             self.processes.forget(bridge)
+
+    def check_token(self) -> None:
+        """A channel's token acts only for the people that it links."""
+        token = (self.root / ".control-plane-private" / "channel-telegram.token").read_text().strip()
+        headers = {"Authorization": f"Bearer {token}", "Content-Type": "application/json"}
+        for person, status in (("requester", 201), ("submitter", 403), ("somebody", 403)):
+            intent = json.dumps({"workspaceId": "demo", "actorId": person, "text": "Hello"})
+            self.request("/v1/intent.submit", intent, headers, status)
 
     def gateway(
         self, name: str, project: str = "served.yaml", ready: str = "/channels/telegram", **variables: str

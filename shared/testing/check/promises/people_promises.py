@@ -18,7 +18,7 @@ from tools import WITHIN_S
 
 # The grant `execution.read` covers error messages, and a request's description, such as a chat message.
 STATUS_TEXTS = re.compile(r"(?:\"(?:save|tag)|no such table in) /\S+?\.txt")
-REJECTION = re.compile(r"\b401\b|UNAUTHENTICATED|revoked|[Aa]uthoriz")
+REJECTION = re.compile(r"\b401\b|UNAUTHENTICATED|not authenticated|revoked|[Aa]uthoriz")
 
 
 def only_the_audience_reads(table: Table) -> None:

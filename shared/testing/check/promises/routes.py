@@ -15,6 +15,7 @@ from urllib.parse import parse_qs, urlencode, urlparse
 
 import office_tools
 from deployments import WORKSPACE, Deployment, Provider, post
+from harness import expect
 from office_project import AGENT, CHANNEL_SECRET, PEOPLE, Json
 from tools import WITHIN_S
 
@@ -41,6 +42,11 @@ class Request:
 
 def execution_of(result: Any) -> Json:
     return dict((result.meta or {}).get("control-plane/execution", {}))
+
+
+async def report_rejection(response: Any) -> None:
+    """The SDK's own error omits the status."""
+    expect(response.status_code != 401, "the server returned 401")
 
 
 class Route(abc.ABC):
@@ -115,8 +121,9 @@ class McpWithToken(Mcp):
             self.tokens[person] = self.token(person)
         headers = {"Authorization": f"Bearer {self.tokens[person]}"}
         limits = httpx2.Limits(max_connections=None)
+        hooks = {"response": [report_rejection]}
         async with (
-            httpx2.AsyncClient(headers=headers, timeout=WITHIN_S, limits=limits) as http,
+            httpx2.AsyncClient(headers=headers, timeout=WITHIN_S, limits=limits, event_hooks=hooks) as http,
             Client(streamable_http_client(f"{self.site.url}/mcp?wait={wait_s}", http_client=http)) as client,
         ):
             yield client
@@ -204,8 +211,10 @@ class NatsEvent(Route):
         import nats
 
         user = f"{WORKSPACE}.{person}"
-        password = (self.site.passwords / f"{user}.password").read_text().strip()
-        broker = await nats.connect(self.site.nats_url, user=user, password=password, max_reconnect_attempts=1)
+        if person not in self.reusing:
+            self.tokens[person] = (self.site.passwords / f"{user}.password").read_text().strip()
+        password = self.tokens[person]
+        broker = await nats.connect(self.site.nats_url, user=user, password=password, allow_reconnect=False)
         yield broker
         await broker.close()
 
