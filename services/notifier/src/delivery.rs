@@ -1,6 +1,6 @@
 //! Delivery of due messages. A failed message is retried with increasing backoff, independently of other messages.
 
-use std::time::Duration;
+use std::{collections::BTreeSet, time::Duration};
 
 use contracts::{
     event::Event,
@@ -78,9 +78,12 @@ impl Outbox {
             is_update: message.posted.is_some(),
             now,
         };
-        let notice = notice::compose(&sources, self.console.as_ref());
+        let notice = notice::compose(&sources, self.console.as_ref()).map(|notice| Notice {
+            teams: deciding_teams(event),
+            ..notice
+        });
         let notice = match notice {
-            Some(notice) if is_wanted(notices, message, known) => notice,
+            Some(notice) if is_wanted(notices, message, known, &notice) => notice,
             Some(_) | None => {
                 count(NoticeOutcome::Outdated);
                 return Ok(());
@@ -124,11 +127,10 @@ impl Outbox {
         count(NoticeOutcome::Failed);
         let reason = error.for_log();
         tracing::warn!(destination = %name, id = %notice.id, reason, "notification delivery failed");
-        if sets_status
-            && is_failing
-            && previous.is_none_or(|previous| previous.state != DestinationState::Failing)
-        {
-            store_status(host, event, status(Some(&error))).await;
+        let failing = status(Some(&error));
+        let is_known = |it: &Destination| it.state == failing.state && it.error == failing.error;
+        if sets_status && is_failing && !previous.is_some_and(is_known) {
+            store_status(host, event, failing).await;
         }
         match retry {
             Some(message) => {
@@ -236,11 +238,21 @@ fn is_wanted(
     notices: Option<&Notices>,
     message: &QueuedMessage,
     destination: &ValidatedDestination,
+    notice: &Notice,
 ) -> bool {
-    match message.posted {
-        Some(_) => matches!(destination, ValidatedDestination::SlackApp(_)),
-        None => is_subscribed(notices, message),
+    if let ValidatedDestination::SlackApp(app) = destination {
+        return message.posted.is_some()
+            || (is_subscribed(notices, message) && app.channel_for(notice).is_some());
     }
+    message.posted.is_none() && is_subscribed(notices, message)
+}
+
+fn deciding_teams(event: &RecordedEvent) -> Option<BTreeSet<String>> {
+    let Event::StepBlocked(blocked) = &event.event else {
+        return None;
+    };
+    let lists = blocked.approval.lists.iter();
+    Some(lists.flat_map(|it| it.teams.clone()).collect())
 }
 
 /// Returns false if the rules have changed and the destination is no longer subscribed.

@@ -5,6 +5,8 @@
 
 mod approval;
 
+use std::collections::BTreeSet;
+
 use contracts::{
     event::Event,
     events::executor::ExecutionFailed,
@@ -72,6 +74,9 @@ pub struct Notice {
     /// Present only for a Slack app.
     #[serde(skip)]
     pub card: Option<Card>,
+    /// The teams that decide an approval request. Absent for other notifications.
+    #[serde(skip)]
+    pub teams: Option<BTreeSet<String>>,
     pub workspace: WorkspaceId,
     /// A one-line, human-readable summary.
     pub title: String,
@@ -126,6 +131,7 @@ impl Notice {
             id: Uuid::nil(),
             trigger: None,
             card: None,
+            teams: None,
             at,
             workspace: workspace.clone(),
             title,

@@ -333,6 +333,7 @@ class ChannelCheck(SeparateServices):
 
     def replay(self) -> None:
         self.run("controlplane", "replay", "--all")
+        expect(not self.remote.matching('"channel": "C7"'), "a team's channel got the calls of another")
         expect(senders.TOKEN not in (self.root / "up.log").read_text(), "a token was printed")
 
 

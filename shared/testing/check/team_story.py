@@ -14,6 +14,7 @@ from collections.abc import Callable
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from typing import Any, ClassVar
+from urllib.request import Request, urlopen
 
 from harness import expect, run_parts
 from tools import WITHIN_S, Check, options
@@ -172,6 +173,34 @@ class Story(Check):
             self.reach(execution, "completed")
         expect("/refund/10" not in Desk.received, "the inputs from before the correction ran")
 
+    def erasure(self) -> None:
+        request = self.command("erasure", "request", "leaver", "--containing", "ida", "--dry-run")
+        selected = {it["id"] for it in request["selected"]}
+        expect(selected == {f"execution:{it}" for it in self.refunds[:2]}, "it selects other calls", str(request))
+        skipped = {it["id"] for it in request["skipped"]}
+        expect({f"execution:{self.refunds[2]}", "principal:ida"} <= skipped, "it misses her name", str(request))
+
+    def namesake(self) -> None:
+        tokens = {"early": self.ask("principal.add", principalId="early", type="user", roles=["agent"])["token"]}
+        executions = {}
+        for person in ("early", "late"):
+            token = self.command("task", "open", "Sign", "--agent", "bot", "--end-user", person)["token"]
+            draft = {"steps": [{"id": "call", "uses": "desk/sign", "with": {"number": 50}}]}
+            intent = {"workspaceId": "demo", "text": "Sign", "draft": draft}
+            executions[person] = self.post("intent.submit", intent, token)["executionId"]
+            self.reach(executions[person], "blocked")
+        # The principals file applies before the log has recorded its change.
+        tokens["late"] = self.command("user", "add", "late", "--role", "agent")["token"]
+        for person, is_end_user in (("early", True), ("late", False)):
+            listed = {it["executionId"] for it in self.post("execution.list", {}, tokens[person])["items"]}
+            expect((executions[person] in listed) == is_end_user, f"the list of `{person}` is wrong", str(listed))
+
+    def post(self, operation: str, body: dict[str, Any], token: str) -> Any:
+        url = json.loads((self.root / ".control-plane" / "context.json").read_text())["url"]
+        headers = {"Authorization": f"Bearer {token}", "Content-Type": "application/json"}
+        with urlopen(Request(f"{url}/v1/{operation}", json.dumps(body).encode(), headers), timeout=WITHIN_S) as found:
+            return json.load(found)
+
     def replay(self) -> None:
         self.run("controlplane", "replay", "--all")
 
@@ -186,6 +215,8 @@ def main() -> int:
             ("a member who moves loses his vote at once, and decides for his new team", story.move),
             ("a call that has lost its approvers is reported, and runs with new ones", story.leave),
             ("batches, corrections and held calls follow the team too", story.other_features),
+            ("a leaver's erasure selects only the calls that she voted on", story.erasure),
+            ("a new user does not read the calls of an earlier customer with that name", story.namesake),
             ("the log replays", story.replay),
         ]
         return 0 if run_parts(parts, story.processes) else 1

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+pub use ::slack::routing::Channels;
 use contracts::ids::{ChannelName, PrincipalId};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -48,9 +49,9 @@ pub struct Settings {
     /// Where replies go. The default is the provider's API.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub api_url: String,
-    /// The ID of the Slack channel that gets approval requests, with their inputs and buttons.
+    /// The Slack channels that get approval requests, with their inputs and buttons.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub approvals: Option<String>,
+    pub approvals: Option<Channels>,
     /// The user that each sender acts as, by the provider's ID.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub users: BTreeMap<String, PrincipalId>,
@@ -112,6 +113,12 @@ impl Settings {
             return Err(Invalid::new(
                 "approvals",
                 "`approvals` applies only to Slack",
+            ));
+        }
+        if self.approvals.iter().any(|it| it.general().is_none()) {
+            return Err(Invalid::new(
+                "approvals",
+                "`approvals` is empty: specify the ID of a Slack channel for each team",
             ));
         }
         if self.is_webhook() && (self.guest.is_some() || !self.users.is_empty()) {

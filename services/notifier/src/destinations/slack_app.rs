@@ -12,8 +12,10 @@ use outbound::{
 };
 use schemars::JsonSchema;
 use serde::Deserialize;
+use slack::routing::Channels;
 
 use super::Endpoint;
+use crate::notice::Notice;
 
 /// A Slack app, whose messages show a step's inputs and have Approve and Reject buttons.
 #[derive(Debug, Deserialize, JsonSchema)]
@@ -24,8 +26,8 @@ pub(super) struct Settings {
     token_file: Option<PathBuf>,
     /// An alternative to `tokenFile`, such as `{"variable": "SLACK_BOT_TOKEN"}`.
     token: Option<Setting>,
-    /// The channel's ID, such as `C012AB3CD`.
-    channel: String,
+    /// The channel's ID, such as `C012AB3CD`, or one for each team.
+    channel: Channels,
     /// The workspaces whose inputs the channel's members may read. Messages from others have no inputs or buttons.
     workspaces: BTreeSet<WorkspaceId>,
     /// Defaults to `https://slack.com/api`.
@@ -40,12 +42,23 @@ pub(super) struct Settings {
 pub struct SlackApp {
     pub api: Endpoint,
     pub token: Setting,
-    pub channel: String,
+    pub channels: Channels,
     pub workspaces: BTreeSet<WorkspaceId>,
 }
 
 impl SlackApp {
+    /// Returns `None` for an approval request that none of the app's teams decides.
+    pub fn channel_for(&self, notice: &Notice) -> Option<&str> {
+        match &notice.teams {
+            Some(teams) => self.channels.of_request(teams),
+            None => self.channels.general(),
+        }
+    }
+
     pub(super) fn new(settings: Settings, directory: &Path) -> Result<Self, String> {
+        if settings.channel.general().is_none() {
+            return Err("`channel` is empty: specify the ID of a Slack channel".to_owned());
+        }
         let mut token = match (settings.token_file, settings.token) {
             (Some(file), None) => Setting::File(SecretFile {
                 file,
@@ -61,7 +74,7 @@ impl SlackApp {
         Ok(Self {
             api: Endpoint::new(url, settings.tls, settings.private, directory)?,
             token,
-            channel: settings.channel,
+            channels: settings.channel,
             workspaces: settings.workspaces,
         })
     }

@@ -32,9 +32,10 @@ pub async fn send(
         url: url.as_str(),
         token: &token,
     };
-    let call = match posted {
-        Some(posted) => api.update(posted, &message),
-        None => api.post(&app.channel, None, &message),
+    let call = match (posted, app.channel_for(notice)) {
+        (Some(posted), _) => api.update(posted, &message),
+        (None, Some(channel)) => api.post(channel, None, &message),
+        (None, None) => unreachable!("a notification without a channel is not sent"),
     };
     let response = read_response(request(call).await?).await?;
     if response.ok {

@@ -85,7 +85,8 @@ pub async fn preview(
                 };
                 items.push(ErasureCandidate {
                     found: Some(found.to_string()),
-                    is_partial: Some(found.kind == Match::Partial),
+                    is_partial: Some(found.kind != Match::Whole),
+                    is_eligible: (found.kind == Match::Eligible).then_some(true),
                     ..candidate
                 });
             }
@@ -350,6 +351,7 @@ impl<'a> Inspector<'a> {
             obstacle,
             found: None,
             is_partial: None,
+            is_eligible: None,
         })
     }
 }
@@ -366,6 +368,7 @@ fn not_a_target(id: String, obstacle: &str) -> ErasureCandidate {
         obstacle: Some(obstacle.to_owned()),
         found: None,
         is_partial: None,
+        is_eligible: None,
     }
 }
 

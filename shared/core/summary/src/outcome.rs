@@ -83,7 +83,10 @@ pub fn of(sources: Sources<'_>, step: &StepSummary) -> Described {
     } else if let Some(approval) = &step.approval {
         let has_question = requests(sources, step).any(|it| it.question.is_some());
         let user = if has_question { "the end user or " } else { "" };
-        let text = format!("Waiting for {user}{}", describe_missing_votes(approval));
+        let text = format!(
+            "Waiting for {user}{}",
+            describe_missing_votes(sources, approval)
+        );
         Described::new(Outcome::Waiting, text, policy_reasons(sources, step))
     } else if step.status == StepStatus::Completed {
         done(sources, step)
@@ -215,7 +218,7 @@ fn unknown(sources: Sources<'_>, step: &StepSummary) -> Described {
     let text = match &step.approval {
         Some(approval) => {
             reasons.append(policy_reasons(sources, step));
-            let approvers = describe_missing_votes(approval);
+            let approvers = describe_missing_votes(sources, approval);
             format!("Outcome unknown, repeat is waiting for {approvers}")
         }
         None => "Outcome unknown".to_owned(),
@@ -498,7 +501,7 @@ fn add_items(sources: Sources<'_>, batch: &BatchProgress, described: &mut Descri
 }
 
 /// Names who can still approve: `ann or bob`, `2 of ann, bob and cat`, `an approver`.
-fn describe_missing_votes(approval: &OpenApproval) -> String {
+fn describe_missing_votes(sources: Sources<'_>, approval: &OpenApproval) -> String {
     let received = approval.votes.len();
     let missing = (approval.quorum as usize).saturating_sub(received);
     let has_voted = |id| {
@@ -508,7 +511,10 @@ fn describe_missing_votes(approval: &OpenApproval) -> String {
             .flat_map(Vote::names)
             .any(|it| it == id)
     };
-    let is_excluded = |id| approval.excluded.iter().flatten().any(|it| it == id);
+    let is_excluded = |id| {
+        approval.excluded.iter().flatten().any(|it| it == id)
+            || sources.record.actor.iter().any(|it| it.is_named(id))
+    };
     let mut names = Vec::new();
     let mut is_open = false;
     for eligible in &approval.eligible {

@@ -11,7 +11,7 @@ use journal::{history::LoadError, inbox::InboxRejection};
 use crate::{
     assessment::{Assessor, Blocker},
     outcome::{Item, MESSAGE, Outcome},
-    search::Found,
+    search::{Found, Match},
     selection::{Attribution, Candidate, Cause, Selection, Selector},
 };
 
@@ -209,6 +209,10 @@ impl<'a> Planner<'a> {
             (Some(cause), false) if !cause.is_age => (
                 "in another workspace: see `--all-workspaces`".to_owned(),
                 self.selection.is_workspace_explicit,
+            ),
+            (None, true) if candidate.found.is_some_and(|it| it.kind == Match::Eligible) => (
+                "has a value only among those who could vote: see `--include-partial`".to_owned(),
+                true,
             ),
             (None, true) if candidate.found.is_some() => (
                 "has a value inside a longer word: see `--include-partial`".to_owned(),

@@ -14,6 +14,7 @@ use contracts::{
     erasure::Fingerprint,
     ids::{PrincipalId, WorkspaceId},
     operations::erasure::VALUES_MAX,
+    subject::AggregateKind,
 };
 use journal::{
     inbox::InboxRejection,
@@ -39,6 +40,8 @@ pub struct SearchValue(String);
 pub enum Match {
     /// The value is part of a longer word, which may identify someone else.
     Partial,
+    /// The person could have voted on a call, which is otherwise about someone else.
+    Eligible,
     Whole,
 }
 
@@ -132,7 +135,13 @@ impl Search {
             Some(_) => "tombstone",
             None => entry.raw.subject.splitn(7, '.').last()?,
         };
+        let is_call = entry
+            .recorded
+            .iter()
+            .any(|it| it.subject.aggregate.kind() == AggregateKind::Execution);
+        let counts = found.kind == Match::Eligible && (self.includes_partial || !is_call);
         Some(Found {
+            kind: if counts { Match::Whole } else { found.kind },
             location: format!("{event}{}", found.location),
             ..found
         })
@@ -211,7 +220,8 @@ impl SearchValue {
         Fingerprint::of(workspace, &self.0)
     }
 
-    const fn is_short(&self) -> bool {
+    /// Returns whether the value matches only a person's whole name.
+    pub const fn is_short(&self) -> bool {
         self.0.len() < BYTES_MIN
     }
 
@@ -324,6 +334,8 @@ mod tests {
             ("Ann", json!({ "actor": { "id": "ann" } }), true),
             ("42", json!({ "by": { "via": "sso:42" } }), true),
             ("42", json!({ "endUser": "42" }), true),
+            ("ann", json!({ "principalId": "ann" }), true),
+            ("ann", json!({ "eligible": [{ "principal": "ann" }] }), true),
             (uuid, json!({ "endUser": uuid }), true),
             ("42", json!({ "endUser": "42 7" }), false),
             ("ann", json!({ "step": { "id": "ann" } }), false),

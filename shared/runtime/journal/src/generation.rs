@@ -7,7 +7,7 @@
 //! * `binding`: finds, fences and deletes generations
 //! * `segments`: reads and writes events and large payloads; `copy`: copies them to another generation
 //! * `erasures`: the tombstones that have yet to be written into the segments
-//! * `loss`: the events that only the backup still has
+//! * `loss`: the events that only the backup still has; `successor`: where the log has moved to
 
 mod binding;
 mod copy;
@@ -15,6 +15,7 @@ mod erasures;
 mod error;
 mod loss;
 mod segments;
+mod successor;
 
 use std::sync::Arc;
 
@@ -34,6 +35,7 @@ pub use self::{
     copy::StoredArchive,
     error::StorageError,
     loss::{Loss, LostEvents},
+    successor::Successor,
 };
 use crate::archive::segment::{pack, unpack};
 

@@ -2,10 +2,12 @@
 //!
 //! * [`signature`]: verifies that Slack sent a request
 //! * [`api`]: calls of the Web API, and their responses
+//! * [`routing`]: the channel of each team
 //! * [`text`]: keeps users' text from becoming markup, and reads the markup of a message
 //! * [`vote`]: the buttons of an approval request, and clicks on them
 
 pub mod api;
+pub mod routing;
 pub mod signature;
 pub mod text;
 pub mod vote;

@@ -1099,7 +1099,9 @@ export interface ErasureCandidate {
     found?: string;
     /** The target, or the kind and ID of data that cannot be erased, such as a tombstone or the access log. */
     id: string;
-    /** True if the value is only part of a longer word, which may identify someone else. */
+    /** True if the person only could have voted on the call. */
+    isEligible?: boolean;
+    /** True if the data may be about someone else: the value is only part of a longer word, or `isEligible` is true. */
     isPartial?: boolean;
     /** Whether `id` is a valid target for `erasure.request`. */
     isTarget: boolean;

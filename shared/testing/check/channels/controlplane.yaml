@@ -18,13 +18,14 @@ budgets:
   refunds: { tools: shop/refund, limit: 100 EUR per day }
 teams:
   finance: [colleague, controller]
+  legal: [controller]
 channels:
   slack:
     kind: slack
     secret: ${file:secret}
     token: ${file:token}
     apiUrl: STAND_IN
-    approvals: C9
+    approvals: { finance: C9 }
     users: { U1: requester, U2: colleague, U3: leaver }
     commands: &commands
       - { match: "order {id}", call: shop/order }
@@ -43,7 +44,7 @@ channels:
   socket:
     kind: slack
     appToken: ${file:token}
-    approvals: C8
+    approvals: { legal: C7, "*": C8 }
     token: ${file:token}
     apiUrl: STAND_IN
     users: { U1: requester }

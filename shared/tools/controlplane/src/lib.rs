@@ -8,6 +8,7 @@
 //! * `help`: the list of commands; `prefixes`: shortened execution IDs
 //! * [`output`]: output that several commands share; `subject_search`: the data about a person
 //! * `stopped_calls`: what a hold, a revocation or a cancellation has achieved
+//! * `offline_erasure`: erases in a stopped data directory
 //! * `on_demand`: starts a stopped project; `owner_link`: signs its owner in to the console
 //! * `workers`: the options of the commands that serve skills
 
@@ -18,6 +19,7 @@ pub mod commands;
 mod help;
 mod local_time;
 pub mod manifests;
+mod offline_erasure;
 pub mod offline_files;
 mod on_demand;
 pub mod output;

@@ -8,6 +8,7 @@ use contracts::{
     operations::erasure::{ErasureCandidate, PreviewInput, PreviewOutput},
     registry::OperationName,
 };
+use erasure::search::SearchValue;
 
 #[derive(Default)]
 pub struct Preview {
@@ -31,8 +32,19 @@ pub async fn containing(api: &Api, values: Vec<String>) -> Result<Vec<ErasureCan
         .collect())
 }
 
+fn rank(candidate: &ErasureCandidate) -> (bool, Option<bool>) {
+    (candidate.is_partial != Some(true), candidate.is_eligible)
+}
+
 /// Reads all pages, and keeps the best match of each candidate.
 pub async fn preview(api: &Api, mut input: PreviewInput) -> Result<Preview, Failure> {
+    for (number, value) in (1..).zip(input.containing.iter().flatten()) {
+        if value.parse::<SearchValue>().is_ok_and(|it| it.is_short()) {
+            eprintln!(
+                "warning: search value {number} has fewer than 4 bytes, so it matches only the name of a user or an end user, and no text"
+            );
+        }
+    }
     let mut candidates = BTreeMap::<_, ErasureCandidate>::new();
     let mut names = BTreeSet::new();
     let mut unmatched: Vec<u32> = (0..)
@@ -45,7 +57,7 @@ pub async fn preview(api: &Api, mut input: PreviewInput) -> Result<Preview, Fail
         for item in page.items {
             if candidates
                 .get(&item.id)
-                .is_none_or(|it| it.is_partial == Some(true))
+                .is_none_or(|it| rank(it) < rank(&item))
             {
                 candidates.insert(item.id.clone(), item);
             }

@@ -48,9 +48,18 @@ pub fn warnings_for_file(
         .approvers()
         .filter(|it| !rules::report::is_protection(it.0));
     let shortages = find_shortages(policies, &known, workspace, System.now());
+    let members: BTreeSet<_> = bundle.teams.values().flatten().collect();
+    // Only an identity provider knows the members of a team's group.
+    let is_group = |it: &Eligible| matches!(it, Eligible::Grant(_)) && members.contains(it);
     shortages
         .iter()
-        .map(|shortage| describe_shortage(shortage, file, command_prefix))
+        .filter(|shortage| !shortage.eligible.iter().any(is_group))
+        .map(|shortage| {
+            if shortage.eligible.iter().any(|it| members.contains(it)) {
+                return describe_small_team(shortage);
+            }
+            describe_shortage(shortage, file, command_prefix)
+        })
         .chain(misspelled_principals(&engine, &known))
         .collect()
 }
@@ -77,6 +86,16 @@ fn misspelled_principals(engine: &Engine, known: &[Credential]) -> Vec<String> {
         .literals(&["User", "Service", "Agent"])
         .filter_map(warning)
         .collect()
+}
+
+fn describe_small_team(shortage: &ApproverShortage) -> String {
+    format!(
+        "policy `{}` requires {} from {}, but {} can vote: add a member to the team in the project file",
+        shortage.policy,
+        count(u64::from(shortage.quorum), "vote"),
+        describe_eligible(&shortage.eligible),
+        shortage.voters,
+    )
 }
 
 fn describe_shortage(shortage: &ApproverShortage, file: &Path, command_prefix: &str) -> String {

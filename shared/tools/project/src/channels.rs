@@ -85,6 +85,25 @@ pub(crate) fn add_implied(file: &mut ProjectFile) -> Result<(), Problem> {
     Ok(())
 }
 
+/// Warns of each Slack channel whose members can read the calls of several teams.
+pub(crate) fn audience_warnings(file: &ProjectFile) -> Vec<Problem> {
+    let approvers = file.rules.iter().flat_map(|it| &it.approvers);
+    let named = approvers.flat_map(Several::iter);
+    let teams: BTreeSet<_> = named.filter(|it| file.teams.contains_key(*it)).collect();
+    let mut warnings = Vec::new();
+    for (name, channel) in &file.channels {
+        if let Some(settings::Channels::One(id)) = &channel.approvals
+            && teams.len() > 1
+        {
+            let message = format!(
+                "everyone in `{id}` can read the calls of all teams: give each team its own channel, as in `approvals: {{ TEAM: {id} }}`"
+            );
+            warnings.push(problem(name, "/approvals", &message));
+        }
+    }
+    warnings
+}
+
 pub(crate) fn validate(file: &ProjectFile) -> Vec<Problem> {
     let is_person = |id: &PrincipalId| {
         let linked = file.channels.values().flat_map(|it| it.users.values());
@@ -110,6 +129,12 @@ pub(crate) fn validate(file: &ProjectFile) -> Vec<Problem> {
         }
         if let Err(Invalid { at, message }) = channel.validate() {
             problems.push(problem(name, &at, &message));
+        }
+        for team in channel.approvals.iter().flat_map(|it| it.teams()) {
+            if !file.teams.contains_key(team) {
+                let message = format!("unknown team `{team}`: use a name from `teams`, or `\"*\"`");
+                problems.push(problem(name, "/approvals", &message));
+            }
         }
         let names_own = |rule: &Rule| {
             rule.agent
@@ -150,7 +175,9 @@ pub(crate) fn validate(file: &ProjectFile) -> Vec<Problem> {
                 name,
                 "/users",
                 &format!(
-                    "the roles of `{id}` are known only to its identity provider: link a local user"
+                    "the roles of `{id}` are known only to its identity provider: link a local user. \
+                     Give only one of a person's two accounts the right to approve, or the person \
+                     can approve their own calls"
                 ),
             ));
         }

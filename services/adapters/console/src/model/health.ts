@@ -49,6 +49,11 @@ export function reportedProblems({ replicas = [], runners = [] }: Health): strin
       if (problem) problems.add(`On ${host}, \`${name}\` ${problem}: ${reason}`);
     }
   }
+  for (const { host, channelProblems = {} } of replicas) {
+    for (const [name, reported] of Object.entries(channelProblems)) {
+      for (const { text } of reported) problems.add(`Channel \`${name}\` on ${host}: ${text}`);
+    }
+  }
   for (const { host, backup } of replicas) {
     if (backup?.replacedAt) return ['A restore has replaced this installation. Use the restored one.'];
     if (backup?.state === 'failing') problems.add(`The projector on ${host} cannot write the backup.`);

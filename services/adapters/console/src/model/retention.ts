@@ -70,7 +70,11 @@ export function parseTargets(text: string): string[] {
 /** Removes repeated candidates. A whole match takes precedence over a partial one. */
 export function bestMatches(items: Candidate[]): Candidate[] {
   const best = new Map<string, Candidate>();
-  for (const item of items) if (!best.has(item.id) || best.get(item.id)?.isPartial) best.set(item.id, item);
+  const rank = (item: Candidate) => (item.isPartial ? Number(item.isEligible ?? false) : 2);
+  for (const item of items) {
+    const known = best.get(item.id);
+    if (!known || rank(known) < rank(item)) best.set(item.id, item);
+  }
   return [...best.values()];
 }
 
@@ -79,7 +83,7 @@ type Remainder = NonNullable<Input<'erasure.request'>['remains']>[number];
 /** Counts the whole matches that a request leaves, by the prefixes of their IDs. */
 export function remainders(skipped: Candidate[]): Remainder[] {
   const counts = new Map<Remainder['kind'], number>();
-  for (const { id } of skipped.filter((item) => item.isPartial === false)) {
+  for (const { id } of skipped.filter((item) => item.isPartial === false || item.isEligible)) {
     const kind = id.split(':')[0] as Remainder['kind'];
     counts.set(kind, (counts.get(kind) ?? 0) + 1);
   }

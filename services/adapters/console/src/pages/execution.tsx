@@ -14,6 +14,7 @@ import { EmptyState, ErrorState, Skeleton, useLoad } from '../parts/load';
 import { RevealControl } from '../parts/reveal-control';
 import { topic } from '../parts/shell';
 import { StepPanel } from '../parts/step-panel';
+import { mayViewTasks } from '../parts/task-link';
 import { Timestamp } from '../parts/time';
 import { UntrustedText } from '../parts/untrusted-text';
 import { useHistory } from '../parts/use-history';
@@ -153,7 +154,7 @@ function Heading({ record, summary, linked }: HeadingProps) {
           </span>
         )}
         <Timestamp at={record.createdAt} />
-        {record.taskId && !isImplicitTask(record.taskId) && (
+        {record.taskId && !isImplicitTask(record.taskId) && mayViewTasks() && (
           <span>
             Part of a <a href={taskLink(record.taskId)}>task</a>
           </span>

@@ -78,7 +78,7 @@ export function Log() {
     <>
       <PageHeader
         title="Event log"
-        description={`${may('execution.read') ? 'All events in this workspace' : 'The events of your requests'}, exactly as stored.`}
+        description={`${may('execution.read') ? 'All events in this workspace' : 'The events of the calls that you requested or decide'}, exactly as stored.`}
         actions={<ExportButton name="events" rows={(signal) => exportedEvents(KINDS[chosen], signal)} />}
       />
       <nav class="views" aria-label="Filter by event type">

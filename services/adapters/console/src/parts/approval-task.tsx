@@ -1,5 +1,5 @@
 import type { ApprovalSummary } from '../api/types';
-import { taskLink } from '../model/task';
+import { TaskLink } from './task-link';
 import { UntrustedText } from './untrusted-text';
 
 /** The task of a pending step, so that an approver can compare the call with what the user requested. */
@@ -15,7 +15,7 @@ export function ApprovalTask({ item: { task, runsInCaller } }: { item: ApprovalS
             from <UntrustedText text={task.endUser} />
           </span>
         )}
-        <a href={taskLink(task.taskId)}>View all calls of the task</a>
+        <TaskLink id={task.taskId}>View all calls of the task</TaskLink>
       </p>
       {task.status !== 'open' && (
         <p class="notice">

@@ -1,4 +1,5 @@
 import type { ComponentChildren } from 'preact';
+import { may } from '../api/client';
 import type { CallSummary, Sentence } from '../api/types';
 import { rowName } from '../model/batch';
 import { agentLink, OUTCOME_TONES } from '../model/call';
@@ -135,6 +136,7 @@ export function DialogSubject({ children }: { children: ComponentChildren }) {
 }
 
 export function AgentLink({ id }: { id: string }) {
+  if (!may('execution.read')) return <bdi>{id}</bdi>;
   return (
     <a href={agentLink(id)}>
       <bdi>{id}</bdi>

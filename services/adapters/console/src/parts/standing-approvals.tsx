@@ -6,10 +6,10 @@ import { feedPosition } from '../api/shared-feed';
 import type { StandingApproval } from '../api/types';
 import { actionName } from '../model/labels';
 import { inputLabel } from '../model/money-inputs';
-import { taskLink } from '../model/task';
 import { localAmount } from '../model/totals';
 import { EmptyState, useLoad } from './load';
 import { LoadStatus, Row, Section } from './settings';
+import { TaskLink } from './task-link';
 import { Timestamp } from './time';
 import { UntrustedText } from './untrusted-text';
 import { useSubmit } from './use-submit';
@@ -31,7 +31,7 @@ export function StandingApprovals() {
         {approvals.value?.map(({ taskId, approval, agentId, amountMaxText }) => (
           <StandingRow key={approval.id} taskId={taskId} approval={approval}>
             <p class="facts">
-              <a href={taskLink(taskId)}>View task</a>
+              <TaskLink id={taskId}>View task</TaskLink>
               {agentId && (
                 <span>
                   agent <b>{agentId}</b>

@@ -119,7 +119,7 @@ export function VoteForm({ item, canApprove, onOutcome, refresh, children }: Pro
         <Subject item={chosen.item} />
       ) : (
         <p>
-          <RejectionText item={item} />
+          <RejectionText item={item} /> The requester gets your reason, also in a chat’s thread.
         </p>
       )}
       <input

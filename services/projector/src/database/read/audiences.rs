@@ -1,6 +1,7 @@
 //! The executions in whose [audience](crate::audience) a caller is.
 
-use contracts::{facts::Actor, ids::WorkspaceId, subject::AggregateId};
+use contracts::{event::EventName, facts::Actor, ids::WorkspaceId, subject::AggregateId};
+use rules::people::is_from_provider;
 use sqlx::{QueryBuilder, Sqlite};
 
 use super::{ReadError, Reader, push_in, push_owner};
@@ -75,6 +76,25 @@ fn push_rows_of(query: &mut QueryBuilder<Sqlite>, workspace: &WorkspaceId, calle
     query.push(" FROM audiences WHERE workspace = ");
     query.push_bind(workspace.as_str());
     push_in(query, "member", members_of(caller).into_iter());
+    // A host can name an end user who is no user, such as a customer. A later user with that name is someone else, and
+    // so is one whose addition is not recorded yet. The users of an identity provider are never added.
+    let if_unrecorded = if is_from_provider(&caller.id) {
+        0
+    } else {
+        i64::MAX
+    };
+    query.push(" AND (member <> ");
+    query.push_bind(format!("{END_USER_PREFIX}{}", caller.id));
+    query.push(
+        " OR known_at >= COALESCE((SELECT MIN(sequence) FROM events INDEXED BY events_of_aggregate WHERE workspace = ",
+    );
+    query.push_bind(workspace.as_str());
+    query
+        .push(" AND aggregate = ")
+        .push_bind(caller.id.as_str());
+    query.push(" AND event = ");
+    query.push_bind(EventName::PrincipalAdded.as_str());
+    query.push("), ").push_bind(if_unrecorded).push("))");
     if let Some(since) = caller.name_since {
         query.push(" AND (known_at IS NULL OR known_at >= ");
         query.push_bind(signed(since)).push(")");

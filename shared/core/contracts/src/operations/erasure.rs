@@ -77,8 +77,10 @@ message! {
         /// The location and surroundings of a search value. Secrets are not masked.
         #[schemars(extend("x-pii" = true))]
         found: String,
-        /// True if the value is only part of a longer word, which may identify someone else.
+        /// True if the data may be about someone else: the value is only part of a longer word, or `isEligible` is true.
         is_partial: bool,
+        /// True if the person only could have voted on the call.
+        is_eligible: bool,
     }
 
     /// `controlPlane.erasure.request`: Requests an erasure, or extends the pending request with this name. By default, the data

@@ -7,13 +7,16 @@ use journal::{
 };
 use serde_json::{Value, json};
 
-use super::{Found, decoding};
+use super::{Found, Match, decoding};
 
 /// The fields of events that contain arbitrary JSON from callers and tools.
 const DATA_FIELDS: [&str; 11] = [
     "data", "draft", "inputs", "item", "items", "metadata", "native", "output", "params",
     "problem", "with",
 ];
+
+/// The field that names a person in a list of approvers.
+const ELIGIBLE: &str = "principal";
 
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
 pub(super) enum TextKind {
@@ -43,7 +46,7 @@ impl Scope {
         match name {
             "actor" | "by" => Self::Actor,
             "id" | "via" if self == Self::Actor => Self::Name,
-            "endUser" => Self::Name,
+            "endUser" | "principalId" | "adminId" | "voter" | ELIGIBLE => Self::Name,
             _ => Self::Event,
         }
     }
@@ -128,7 +131,13 @@ pub(super) fn in_json(value: &Value, scope: Scope, find: &mut Find<'_>) -> Optio
             .iter()
             .filter_map(|(name, value)| {
                 let in_name = is_data.then(|| find(TextKind::Content, name)).flatten();
-                let in_value = in_json(value, scope.of_field(name), find);
+                let mut in_value = in_json(value, scope.of_field(name), find);
+                if let Some(found) = &mut in_value
+                    && !is_data
+                    && name == ELIGIBLE
+                {
+                    found.kind = found.kind.min(Match::Eligible);
+                }
                 Some(in_name.max(in_value)?.below(name))
             })
             .max(),

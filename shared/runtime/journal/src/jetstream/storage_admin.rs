@@ -20,7 +20,9 @@ use crate::{
     Unavailable,
     archive::{LiveWindow, index::INDEX_ROOT},
     erased::Redaction,
-    generation::{Binding, Generation, Settings, StorageError, StoredArchive, window_file},
+    generation::{
+        Binding, Generation, Settings, StorageError, StoredArchive, Successor, window_file,
+    },
     layout::ARCHIVE,
 };
 
@@ -128,6 +130,16 @@ impl StorageAdmin {
             && let Some(saved) = source.saved_settings().await?
         {
             generation.save_settings(&saved).await?;
+        }
+        if current.settings.location != settings.location
+            && let Ok(source) = journal.tier.generation().await
+        {
+            let successor = Successor {
+                location: settings.location.clone(),
+                since: journal.time.now(&journal.link).await?,
+            };
+            // The old location may be the reason for the move.
+            let _ = source.write_successor(&successor).await;
         }
         self.bind(&generation).await?;
         Ok(generation)

@@ -55,7 +55,7 @@ async fn concurrent_callers_share_a_token_until_it_is_rejected_or_about_to_expir
     let request = &server.requests()[0];
     assert_eq!(
         request.body,
-        "audience=api&grant_type=client_credentials&scope=read+write"
+        "grant_type=client_credentials&scope=read+write&audience=api"
     );
     assert_eq!(
         request.headers["authorization"],

@@ -1257,7 +1257,9 @@ class ErasureCandidate(TypedDict):
     found: NotRequired[str]
     # The target, or the kind and ID of data that cannot be erased, such as a tombstone or the access log.
     id: str
-    # True if the value is only part of a longer word, which may identify someone else.
+    # True if the person only could have voted on the call.
+    isEligible: NotRequired[bool]
+    # True if the data may be about someone else: the value is only part of a longer word, or `isEligible` is true.
     isPartial: NotRequired[bool]
     # Whether `id` is a valid target for `erasure.request`.
     isTarget: bool

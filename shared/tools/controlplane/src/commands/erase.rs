@@ -13,7 +13,6 @@ use contracts::{
     time::Timestamp,
 };
 use domain::evidence::checkpoint::CheckpointSigner;
-use edge::config::Checkpoints;
 use erasure::{
     list,
     outcome::{Outcome, totals},
@@ -24,7 +23,6 @@ use host::clock::{Ambient as _, System};
 use journal::layout::StreamCount;
 use local::up::{
     self,
-    child::Children,
     directory::{Directory, PRINCIPALS},
     setup::LocalSetup,
 };
@@ -40,7 +38,10 @@ use terminal::{
     stop::Stop,
 };
 
-use crate::arguments::parse_timestamp;
+use crate::{
+    arguments::parse_timestamp,
+    offline_erasure::{checkpoint_key, erase_store, load_signer},
+};
 
 const TEXT_CHARS_MAX: usize = 500;
 
@@ -52,7 +53,7 @@ pub struct Args {
     /// Keep this execution or task in this run; can be repeated
     #[arg(long, value_name = "ID")]
     except: Vec<ExecutionId>,
-    /// Also erase matches inside a longer word or email address
+    /// Also erase matches inside a longer word, and calls that the person only could have voted on
     #[arg(long, requires = "containing")]
     include_partial: bool,
     /// Also erase executions that have an unknown outcome or an open incident
@@ -214,43 +215,6 @@ async fn erase_in_directory(args: &Args, screen: Screen) -> Result<Outcome, Fail
     erased
 }
 
-/// Erases what is due in a directory that a restore has just created. Returns the number of fulfilled targets.
-pub(super) async fn erase_due(
-    data: &Path,
-    nats_server: Option<PathBuf>,
-    screen: Screen,
-    stop: &Stop,
-) -> Result<u64, Failure> {
-    let directory = Directory::open(data)?;
-    let up_args = up::Args {
-        data: data.to_owned(),
-        nats_server,
-        ..up::Args::default()
-    };
-    let setup = LocalSetup::resolve(&directory, &up_args, screen).await?;
-    let signer = load_signer(&checkpoint_key(&directory)?, None)?;
-    let outcome = erase_store(&setup, &Selection::due(), Some(&signer), stop).await?;
-    Ok(outcome.fulfilled)
-}
-
-/// Returns the key's file. A restored directory may have none yet.
-fn checkpoint_key(directory: &Directory) -> Result<PathBuf, Failure> {
-    let file = directory.checkpoint_key();
-    ops::keys::checkpoint_verifier(&file)?;
-    Ok(file)
-}
-
-async fn erase_store(
-    setup: &LocalSetup<'_>,
-    selection: &Selection,
-    signer: Option<&CheckpointSigner>,
-    stop: &Stop,
-) -> Result<Outcome, Failure> {
-    let children = Children::new(setup.screen, stop.force_token());
-    let erasing = up::erasure::erase(setup, selection, signer, &children);
-    stop.run_until_stopped(Box::pin(erasing)).await
-}
-
 async fn erase_on_broker(args: &Args, url: &BrokerUrl) -> Result<(Outcome, bool), Failure> {
     let selection = args.selection(None)?;
     let signer = match (&args.checkpoint_key, &args.checkpoint, &args.output) {
@@ -390,27 +354,6 @@ impl Summary<'_> {
         }));
         lines.join("\n")
     }
-}
-
-/// A tombstone is permanent, so it must not be signed with a key that auditors do not trust.
-fn load_signer(key: &Path, checkpoint: Option<&Path>) -> Result<CheckpointSigner, Failure> {
-    let mismatch = || {
-        Failure::Usage("the file of `--checkpoint` was not signed with `--checkpoint-key`: specify the projector's key".to_owned())
-    };
-    let note = checkpoint.map(client::input::read_normalized).transpose()?;
-    let default = Checkpoints::default().name;
-    let name = note
-        .as_deref()
-        .and_then(|it| it.lines().next())
-        .unwrap_or(&default);
-    let signer = CheckpointSigner::new(
-        name.parse().map_err(|_| mismatch())?,
-        ops::keys::read_key(key)?,
-    );
-    if note.is_some_and(|it| signer.verifier().open(&it).is_err()) {
-        return Err(mismatch());
-    }
-    Ok(signer)
 }
 
 fn parse_cutoff(text: &str) -> Result<Timestamp, String> {

@@ -115,6 +115,8 @@ struct Run {
     fenced: Option<Binding>,
     /// The erasures in the original's storage, once they have been read for a full backup.
     erasures: Option<ErasureList>,
+    /// Whether the storage that a full backup refers to is unavailable, or has been replaced.
+    is_storage_outdated: bool,
     /// What is left to the operator.
     advice: Vec<String>,
 }
@@ -152,6 +154,7 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
         source,
         fenced: None,
         erasures: None,
+        is_storage_outdated: false,
         advice: Vec::new(),
     };
     run.accepted_losses().await?;

@@ -11,6 +11,7 @@ use contracts::{
     registry::OperationName,
     retention::{HELD_PER_REQUEST_MAX, describe_period},
 };
+use erasure::search::Search;
 use terminal::{screen::sanitize_text, session::GlobalArgs};
 
 use crate::{
@@ -159,6 +160,10 @@ async fn hold_matches(
     values: Vec<String>,
     reason: Reason,
 ) -> Result<RetentionOutput, Failure> {
+    let permanent = format!("{name} {}", reason.text.as_deref().unwrap_or_default());
+    if Search::parse(&values).is_ok_and(|it| it.in_text(&permanent).is_some()) {
+        eprintln!("warning: the hold's name or reason contains a value, and can never be erased");
+    }
     let hold = async |execution_ids, task_ids, containing| {
         let input = HoldInput {
             name: name.clone(),
@@ -177,7 +182,7 @@ async fn hold_matches(
     for found in subject_search::containing(api, values).await? {
         match found.id.parse() {
             _ if !found.is_target => continue,
-            _ if found.is_partial == Some(true) => {
+            _ if found.is_partial == Some(true) && found.is_eligible.is_none() => {
                 eprintln!(
                     "warning: skipped {}, where the value is only part of a longer word",
                     sanitize_text(&found.id)
@@ -198,7 +203,7 @@ async fn hold_matches(
     }
     if !has_matches {
         eprintln!(
-            "warning: no data contains these values yet, so the hold covers only later data: check their spelling"
+            "warning: these values have no matches yet, so the hold covers only later data: check their spelling"
         );
     }
     Ok(output)

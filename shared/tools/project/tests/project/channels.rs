@@ -85,3 +85,30 @@ fn a_rule_for_all_tools_warns_that_it_covers_replies() {
         );
     }
 }
+
+#[test]
+fn one_approvals_channel_for_several_teams_gets_a_warning() {
+    let plan = |approvals: &str| {
+        let text = format!(
+            "channels: {{ chat: {{ kind: slack, secret: '${{A}}', token: '${{B}}', approvals: {approvals} }} }}
+teams: {{ finance: [ann], legal: [bob] }}
+rules: [{{ ask: files/read, approvers: finance }}, {{ ask: files, approvers: legal }}]"
+        );
+        Files::new().plan(text, &workspace())
+    };
+    let warns = |approvals| {
+        plan(approvals)
+            .unwrap()
+            .warnings
+            .concat()
+            .contains("all teams")
+    };
+    assert!(warns("C1"));
+    assert!(!warns("{ finance: C1, legal: C2 }"));
+    assert!(
+        plan("{ finanse: C1 }")
+            .unwrap_err()
+            .contains("unknown team")
+    );
+    assert!(plan("{}").unwrap_err().contains("is empty"));
+}

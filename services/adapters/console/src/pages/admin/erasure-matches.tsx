@@ -96,7 +96,10 @@ export function ErasureMatches({
               )}
               <p class="facts">
                 {item.executions > 1 && <span>Includes {countOf(item.executions, 'execution')}</span>}
-                {item.isPartial && <b>Part of a longer word, so it may identify someone else</b>}
+                {item.isEligible && <b>The person could vote on this call, but did not</b>}
+                {item.isPartial && !item.isEligible && (
+                  <b>Part of a longer word, so it may identify someone else</b>
+                )}
                 {item.obstacle && (
                   <b>
                     <Message text={`Cannot be erased${item.isTarget ? ' yet' : ''}: ${item.obstacle}`} />

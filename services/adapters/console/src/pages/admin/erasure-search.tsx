@@ -59,7 +59,7 @@ export function ErasureSearch({
         <TextField
           name="containing"
           label="Values to search for"
-          hint="One per line, such as an email address or a customer number. Include every spelling."
+          hint="One per line, such as an email address or a customer number. Include every spelling. A value under 4 characters matches only a user’s name."
           isMultiline
         />
       )}

@@ -104,7 +104,9 @@ function Scope({ hold }: { hold: Output<'retention.get'>['legalHolds'][number] }
       {values > 0 && <p>Covers all present and later matches of {countOf(values, 'search value')}</p>}
       {targets.length > 0 && (
         <details>
-          <summary>Covers {countOf(targets.length, 'item')}</summary>
+          <summary>
+            {values > 0 ? 'Began with' : 'Covers'} {countOf(targets.length, 'item')}
+          </summary>
           {targets.map((id) => (
             <p key={id}>
               <TargetLink id={id} />
@@ -187,7 +189,7 @@ function PlaceHold({ close }: { close: () => void }) {
         <TextField
           name="containing"
           label="Values that identify the person"
-          hint="One per line, such as an email address or a customer number. Include every spelling."
+          hint="One per line, such as an email address or a customer number. Include every spelling. A value under 4 characters matches only a user’s name."
           isMultiline
         />
       )}

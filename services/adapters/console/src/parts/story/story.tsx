@@ -15,10 +15,10 @@ import {
   runsOf,
   totalsOf,
 } from '../../model/story';
-import { taskLink } from '../../model/task';
 import { formatTimestamp, timeOfDay, zoneName } from '../../model/time';
 import { Amounts, CallTitle, SentenceText } from '../call';
 import { StatusIcon } from '../status-icon';
+import { TaskLink } from '../task-link';
 import { serverNow } from '../time';
 import { Line, Message, UntrustedText } from '../untrusted-text';
 
@@ -84,7 +84,7 @@ function Conversation({ chapter, task, notes }: ConversationProps) {
     <div class="story-chapter">
       {task && (
         <Asked by={task.endUser} text={task.request}>
-          <a href={taskLink(task.taskId)}>View task</a>
+          <TaskLink id={task.taskId}>View task</TaskLink>
         </Asked>
       )}
       <ol aria-label="Calls">

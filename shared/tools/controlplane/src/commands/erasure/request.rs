@@ -38,7 +38,7 @@ pub struct Args {
     /// Omit this match from the request; can be repeated
     #[arg(long, value_name = "TARGET", requires = "containing", value_parser = parse_target)]
     except: Vec<Target>,
-    /// Also erase matches inside a longer word or email address
+    /// Also erase matches inside a longer word, and calls that the person only could have voted on
     #[arg(long, requires = "containing")]
     include_partial: bool,
     /// Also erase executions that have an unknown outcome or an open incident
@@ -134,7 +134,9 @@ pub async fn run(session: &Session, args: Args) -> Result<(), Failure> {
         .iter()
         .filter_map(|it| it.id.parse().ok())
         .collect();
-    let remaining = skipped.iter().filter(|it| it.is_partial == Some(false));
+    let remaining = skipped
+        .iter()
+        .filter(|it| it.is_partial == Some(false) || it.is_eligible == Some(true));
     let remains = Remainder::of_results(remaining.map(|it| it.id.as_str()));
     let mut last: Option<RequestOutput> = None;
     for targets in targets.chunks(TARGETS_MAX) {
@@ -280,8 +282,13 @@ fn render(verb: &str, candidate: &ErasureCandidate) -> String {
     let details = [
         is_task.then(|| format!("includes {}", count(candidate.executions, "execution"))),
         candidate.found.clone(),
-        (candidate.is_partial == Some(true))
-            .then(|| "the value is only part of a longer word, so it is erased only with `--include-partial`".to_owned()),
+        (candidate.is_partial == Some(true)).then(|| {
+            let cause = match candidate.is_eligible {
+                Some(true) => "the person could vote on this call, but did not",
+                Some(false) | None => "the value is only part of a longer word",
+            };
+            format!("{cause}, so it is erased only with `--include-partial`")
+        }),
         candidate.obstacle.as_ref().map(|it| {
             format!(
                 "cannot be erased{}: {it}",

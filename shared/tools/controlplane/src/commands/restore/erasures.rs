@@ -5,7 +5,7 @@ use journal::{format_error_chain, generation::Settings};
 use local::up::directory::STORE;
 use ops::{
     backup::{
-        erasures,
+        erasures::{self, LaterErasures},
         restore::{Purpose, RestoreSummary},
     },
     storage::StorageArgs,
@@ -13,9 +13,9 @@ use ops::{
 use terminal::{screen::count, stop::Stop};
 
 use super::Run;
-use crate::commands::erase::erase_due;
+use crate::offline_erasure::erase_due;
 
-const REPEAT: &str = "data that was erased after the backup is readable again: before you start, run `erase --repeat` with the original's `erasures.jsonl` or `report erasures --json`";
+const REPEAT: &str = "warning: data that was erased after the backup may be readable again: before you start, run `erase --repeat` with the original's `erasures.jsonl` or `report erasures --json`";
 
 impl Run {
     /// Returns `None` if the source has all erasures, or the original's storage is unavailable.
@@ -40,8 +40,20 @@ impl Run {
         self.screen
             .note("storage", "reading the erasures that followed the backup");
         match Box::pin(erasures::read(original, &storages)).await {
-            Ok(list) => Some(list),
+            Ok(LaterErasures { list, unread }) => {
+                for location in &unread {
+                    self.is_storage_outdated = true;
+                    self.advise(format!(
+                        "the original has moved to the storage `{location}`, whose erasures were not read: restore again with it as `--storage`"
+                    ));
+                }
+                if self.is_storage_outdated {
+                    self.advise(REPEAT);
+                }
+                Some(list)
+            }
             Err(error) => {
+                self.is_storage_outdated = true;
                 let cause = format_error_chain(&error);
                 self.advise(format!("cannot read the original's storage: {cause}"));
                 self.advise(REPEAT);
@@ -61,8 +73,10 @@ impl Run {
             return;
         };
         if requested == 0 {
-            let line = "the storage has no later erasure of the restored data";
-            self.advice.insert(0, line.to_owned());
+            if !self.is_storage_outdated {
+                let line = "the storage has no later erasure of the restored data";
+                self.advice.insert(0, line.to_owned());
+            }
             return;
         }
         let mut lines = vec![format!(
@@ -82,7 +96,7 @@ impl Run {
         }
         if pending > 0 {
             lines.push(format!(
-                "{} readable until the running control plane has erased them: check `controlplane erasure list`",
+                "{} readable until the running control plane can erase them, which an unfinished execution or a restored legal hold prevents: check `controlplane erasure list` and `erasure show`",
                 if pending == requested { "they stay" } else { "the others stay" }
             ));
         }

@@ -88,7 +88,9 @@ impl Run {
             Some(target) => target != location,
             None => original.is_in_data_directory(),
         };
-        Some(if self.fenced.is_none() {
+        Some(if self.fenced.is_none() && self.is_storage_outdated {
+            "the original is not fenced: stop it, if it still runs".to_owned()
+        } else if self.fenced.is_none() {
             format!(
                 "the original is not fenced, and its storage may have newer events: `controlplane restore {}` recovers them",
                 shell_quote(&location.to_string())

@@ -191,3 +191,29 @@ async fn a_restore_repeats_the_later_erasures_and_omits_the_same_names() {
     let copy = World::up_in(restored).await;
     assert_eq!(names_in_tombstone(&copy, &finished), expected);
 }
+
+#[tokio::test]
+async fn a_restore_reports_that_the_storage_has_moved() {
+    let storages = directory();
+    let path = |name| storages.path().join(name).to_str().unwrap().to_owned();
+    let (first, second) = (path("first"), path("second"));
+    let mut world = World::up_in_with_env(directory(), &["--storage", &first], &[]).await;
+    let id = echo(&world, SUBJECT);
+    let before = world.scratch("before");
+    backup(&world, Path::new(&before)).exits(0);
+    world.stop().await;
+    world.again_with(&["--storage", &second]).await;
+    stop_when_idle(&world).await;
+    erase(&world, &[&id]).exits(0);
+
+    let restored = directory();
+    let report = restore(Path::new(&before), &data_in(restored.path()), &[]);
+    report.exits(0).stdout_has_all(&[&second, "erase --repeat"]);
+    assert!(!report.out.contains("no later erasure"));
+    let restored = directory();
+    let data = data_in(restored.path());
+    restore(Path::new(&before), &data, &["--storage", &second])
+        .exits(0)
+        .stdout_has("erased 1 of them again");
+    assert!(!contains(&data, SUBJECT));
+}
