@@ -18,6 +18,7 @@ COMPILED = "python3 shared/testing/ci/compiled.py"
 CONSOLE = ("services/adapters/console/*", "shared/sdk/typescript/src/operations.ts", "*/check/console.py")
 GATE_SEEDS = 200
 FULL_SEEDS = 2000
+GATE_ROUTES = "--route mcp-stdio --route hook --route task --route http"
 # The end-to-end checks of the gate. Each is short, and covers a path that most users take.
 GATE_STORIES = ("promises", "browser", "project", "released-project", "tutorials", "platform-tutorial", "clients",
                 "sdk", "demo")  # fmt: skip
@@ -177,7 +178,8 @@ def end_to_end() -> list[Check]:
               needs=("postgres",)),
         check("published", f"{CHECK}/published.py", "schemas/http/*", "schemas/nats/*", "shared/runtime/edge/src/*",
               "*/check/asyncapi.mjs", "*/check/schemathesis.toml", "*/check/requirements.txt", "*/check/package*.json"),
-        check("promises", f"{CHECK}/promises.py up", *promised),
+        check("promises", f"{CHECK}/promises.py up {GATE_ROUTES}", *promised),
+        check("promises-up", f"{CHECK}/promises.py up", *promised),
         check("promises-services", f"{CHECK}/promises.py services", *promised, "deploy/ingress/*"),
         check("teams", f"{CHECK}/team_story.py", "shared/core/rules/*", "shared/tools/project/src/*",
               "shared/core/domain/src/execution/*", "services/projector/src/*"),
