@@ -19,14 +19,13 @@ VERIFIER = "v" * 43
 # Long enough for the brokers to notice a lost host and elect new leaders.
 WITHIN_S = 90
 
+CHAT = {"kind": "telegram", "secret": "${CHAT_SECRET}", "token": "${CHAT_SECRET}", "users": {"1": "bob"},
+        "apiUrl": "https://id.example.com",
+        "commands": [{"match": "say {it}", "call": "core.echo/echo", "reply": False}]}  # fmt: skip
 PROJECT: Json = {
     "tools": {"notes": {"command": ["python3", "./notes_server.py"], "personal": {"env": "KEY"}}},
     "people": {"bob": "agent"},
-    "channels": {
-        "chat": {"kind": "telegram", "secret": "${CHAT_SECRET}", "token": "${CHAT_SECRET}", "users": {"1": "bob"},
-                 "apiUrl": "https://id.example.com",
-                 "commands": [{"match": "say {it}", "call": "core.echo/echo", "reply": False}]},
-    },
+    "channels": {"chat": CHAT},
 }  # fmt: skip
 # It has every section that needs a process or a principal. Its functions come from `skill new`.
 FULL_PROJECT = PROJECT | {

@@ -43,4 +43,9 @@ def unpack(package: str, into: Path) -> None:
                 raise Missing(f"cannot download `{package}`: {run.stderr.strip()}")
         archive = next(scratch.glob("*.deb"))
         subprocess.run(["dpkg", "--extract", archive, scratch / "unpacked"], check=True)
-        (scratch / "unpacked").rename(into)
+        try:
+            (scratch / "unpacked").rename(into)
+        except OSError:
+            # Another check may have unpacked it meanwhile.
+            if not into.exists():
+                raise

@@ -26,10 +26,11 @@ PLACES_MAX = 24
 
 
 class Webhook(BaseHTTPRequestHandler):
-    """Accepts notifications, and is the API that is connected in the console."""
+    """Accepts notifications and chat replies, and is the API that is connected in the console."""
 
     def do_GET(self) -> None:
-        self.send_response_only(200 if self.headers["Authorization"] == "Bearer a-long-token" else 401)
+        is_allowed = self.headers["Authorization"] == "Bearer a-long-token" or self.path.endswith("/getMe")
+        self.send_response_only(200 if is_allowed else 401)
         self.send_header("Content-Type", "application/json")
         self.end_headers()
         self.wfile.write(b'{"issuer": "test"}')
@@ -70,7 +71,8 @@ class Site:
         # The files that are not part of the project, and that each package provides in its own way.
         self.secret_files = {"approvers.url": self.webhook_url.encode()}
         approvers = {"kind": "slack", "urlFile": "./secrets/approvers.url", "private": True}
-        file = notes_project.PROJECT | {"notifications": {"approvers": approvers}}
+        chat = notes_project.CHAT | {"apiUrl": self.webhook_url}
+        file = notes_project.PROJECT | {"notifications": {"approvers": approvers}, "channels": {"chat": chat}}
         (self.project / "controlplane.yaml").write_text(json.dumps(file))
         self.run("controlplane", "check", "--project", "project/controlplane.yaml")
 
