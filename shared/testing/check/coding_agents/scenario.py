@@ -205,9 +205,16 @@ class ClaudeCodeScenario(Scenario):
         self.agent.prompts.clear()
         self.agent.mode = "auto"
         self.agent.start()
+        # The hook reads the version from the transcript, and only a scripted model answers before that is written.
+        deadline = time.monotonic() + WITHIN_S
+        while not any(
+            '"permissionMode":"auto"' in line and '"version"' in line
+            for transcript in self.agent.home.glob(".claude/projects/*/*.jsonl")
+            for line in transcript.read_text().splitlines()
+        ):
+            expect(time.monotonic() < deadline, "Claude Code has not used auto mode")
+            time.sleep(0.1)
         self.confirm()
-        transcripts = "".join(it.read_text() for it in self.agent.home.glob(".claude/projects/*/*.jsonl"))
-        expect('"permissionMode":"auto"' in transcripts, "Claude Code has not used auto mode")
 
     def bypass_permissions(self) -> bool:
         # Claude Code does not offer this mode to root.
