@@ -98,17 +98,19 @@ impl Call<'_> {
     /// Fails if the caller is a channel, and `name` is neither that channel nor one of its people.
     pub fn require_linked(&self, name: &str) -> Result<(), Problem> {
         let caller = self.actor().id.as_str();
-        if name == caller {
-            return Ok(());
-        }
-        let catalogue = self.intake.host.catalogue.unconfirmed();
-        let policy = catalogue.active_policy(&self.principal.workspace);
-        let linked = policy.and_then(|it| it.bundle.linked_to(caller));
-        if linked.is_none_or(|mut all| all.any(|it| it == name)) {
+        if name == caller || self.is_linked(name) != Some(false) {
             return Ok(());
         }
         let detail = format!("`{caller}` can act only for its `users` and its `guest`");
         Err(Problem::new(Code::ActorMismatch, detail))
+    }
+
+    /// Returns whether `name` is one of the caller's people, or `None` if the caller is not a channel.
+    pub fn is_linked(&self, name: &str) -> Option<bool> {
+        let catalogue = self.intake.host.catalogue.unconfirmed();
+        let policy = catalogue.active_policy(&self.principal.workspace)?;
+        let mut linked = policy.bundle.linked_to(self.actor().id.as_str())?;
+        Some(linked.any(|it| it == name))
     }
 
     /// Returns the catalog, confirmed no earlier than the arrival of the request.

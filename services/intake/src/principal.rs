@@ -171,7 +171,7 @@ async fn commit(
     .await
 }
 
-fn is_from_provider(call: &Call<'_>, id: &PrincipalId) -> bool {
+pub(crate) fn is_from_provider(call: &Call<'_>, id: &PrincipalId) -> bool {
     let providers = call.intake.authenticator.principals().providers();
     providers.is_some_and(|providers| providers.issues(id))
 }

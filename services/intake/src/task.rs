@@ -55,6 +55,8 @@ pub(crate) async fn open(call: &Call<'_>, input: OpenInput) -> Result<OpenOutput
     call.require_linked(agent.id.as_str())?;
     if let Some(end_user) = &input.end_user {
         call.require_linked(end_user.trim())?;
+        // A user reads only the calls that were made for them after their addition was recorded.
+        Box::pin(crate::principal::file::record(call.intake, true)).await?;
     }
     let hook = hook_settings(call).await?;
     let task_id = TaskId::of(call.intake.host.ambient.ordered_uuid());

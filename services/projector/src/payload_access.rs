@@ -54,6 +54,7 @@ pub struct Viewer {
     actor: Actor,
     workspace: WorkspaceId,
     database: Reader,
+    wants_payloads: bool,
 }
 
 impl Viewer {
@@ -62,14 +63,30 @@ impl Viewer {
             actor: principal.actor.clone(),
             workspace: principal.workspace.clone(),
             database: api.reader.clone(),
+            wants_payloads: true,
         }
+    }
+
+    /// Returns a viewer that has declined all payloads, and so causes no record in the access log.
+    #[must_use]
+    pub fn without_payloads(self) -> Self {
+        Self {
+            wants_payloads: false,
+            ..self
+        }
+    }
+
+    pub const fn workspace(&self) -> &WorkspaceId {
+        &self.workspace
     }
 
     /// Returns the reader for work whose only audience is its requester, such as a schedule or a task. Without a
     /// requester, it is the reader for everyone's work.
     pub fn of_request(&self, requester: Option<&Actor>, target: Target) -> PayloadReader {
         let grants = [Grant::TraceRead, Grant::TracePayloads];
-        let relation = if requester.is_some_and(|it| self.actor.owns(it)) {
+        let relation = if !self.wants_payloads {
+            Relation::Outsider
+        } else if requester.is_some_and(|it| self.actor.owns(it)) {
             Relation::Requester
         } else if grants.iter().all(|it| it.is_held_by(&self.actor)) {
             Relation::Inspector
@@ -102,6 +119,7 @@ impl Viewer {
         let may_be_end_user =
             self.actor.is_user_in_person() && secrets::task_of(requester).is_some();
         if reader.relation == Relation::Outsider
+            && self.wants_payloads
             && (may_be_end_user || Grant::ExecutionApprove.is_held_by(&self.actor))
         {
             let execution = AggregateId::execution(self.workspace.clone(), id);

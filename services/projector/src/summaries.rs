@@ -45,12 +45,11 @@ pub async fn of_history(
 /// Like [`of_history`], for an execution of the caller's workspace that it may read.
 pub async fn load(
     api: &Api,
-    principal: &Principal,
+    viewer: &Viewer,
     id: ExecutionId,
     target: Target,
 ) -> Result<Option<Summaries>, Problem> {
-    let workspace = &principal.workspace;
-    let viewer = Viewer::of(api, principal);
+    let workspace = viewer.workspace();
     let aggregate = AggregateId::execution(workspace.clone(), id);
     if let Some(stored) = api.reader.summaries(&aggregate).await? {
         let requester = api.reader.requester(&aggregate).await?;
@@ -75,9 +74,10 @@ pub async fn load(
 /// Adds the summary of each execution whose events can be read.
 pub async fn add_to_list(api: &Api, principal: &Principal, items: &mut [ExecutionSummary]) {
     let ids: Vec<_> = items.iter().map(|it| it.execution_id).collect();
+    let viewer = Viewer::of(api, principal);
     let reads = ids
         .into_iter()
-        .map(|id| load(api, principal, id, Target::Any));
+        .map(|id| load(api, &viewer, id, Target::Any));
     let mut reads = futures::stream::iter(reads).buffered(READS_AT_ONCE);
     for item in items {
         let Ok(Some(read)) = tokio::time::timeout(READ_TIMEOUT, reads.next()).await else {

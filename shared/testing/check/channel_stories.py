@@ -126,11 +126,16 @@ class ChannelCheck(SeparateServices):
         request = mention("note Q-1")
         self.send(request)
         self.remote.post('"channel": "U1"', "/accounts")
-        key = json.dumps({"skill": "notes", "key": "the-key-of-the-requester", "hosts": ["channel-slack"]})
+        hosts = ["channel-slack", "planner"]
+        self.ask("principal.add", principalId="planner", type="service", roles=["agent"])
+        key = json.dumps({"skill": "notes", "key": "the-key-of-the-requester", "hosts": hosts})
         self.command("--as", "requester", "ask", "connection.add", key)
         self.remote.post('"channel": "U1"', "found: Q-1")
         public = json.dumps(self.remote.matching(request.thread))
         expect("found" not in public and "/accounts" not in public, "the thread got the link or the result", public)
+        self.ask("principal.revoke", principalId="planner")
+        listed = json.dumps(self.command("--as", "requester", "ask", "connection.list", "{}"))
+        expect([it in listed for it in hosts] == [True, False], "a revoked host can use the account", listed)
 
     def diagnosis(self) -> None:
         report = self.doctor()
@@ -193,6 +198,16 @@ class ChannelCheck(SeparateServices):
         self.processes.until(self.up, log, "already denied")
         self.converse(twilio("order E-1"), "not linked")
         self.converse(twilio("order E-1", From="whatsapp:+15555550101"), "not linked")
+        (self.root / "next").write_text(senders.SECRET)
+        (self.root / "next").replace(self.root / "secret")
+        lines = file.read_text().splitlines(keepends=True)
+        file.write_text("".join(it for it in lines if "touch {id}" not in it and "order.placed" not in it))
+        deadline = time.monotonic() + WITHIN_S
+        while log.read_text().count("already denied") < 2:
+            expect(time.monotonic() < deadline, "the edit was not noticed", log.read_text())
+            self.doctor()
+        self.converse(mention("touch E-2"), "no longer available")
+        self.send(webhook("order.placed", order="E-3"), 503)
 
     def threads(self) -> None:
         first = mention("order T-1")
@@ -216,6 +231,10 @@ class ChannelCheck(SeparateServices):
         paid = webhook("invoice.paid", execution=self.converse(sent, "accepted")["data"]["executionId"])
         self.send(webhook("invoice.settled", invoice="I-2"))
         self.converse(webhook("invoice.sent", invoice="I-2"), "done")
+        self.send(webhook("invoice.noted", invoice="I-3", email="rita@example.com"))
+        self.executions("Keep the signal")
+        found = self.run("controlplane", "erasure", "search", "rita@example.com")
+        expect("execution:" in found, "the search misses a signal that waits for its request", found)
         self.send(webhook("invoice.settled", invoice="I-1"))
         self.remote.post(sent.thread, "I-1")
         self.remote.post(sent.thread, "done")
@@ -231,6 +250,8 @@ class ChannelCheck(SeparateServices):
         for repeated in (invalid, corrected, webhook("invoice.sent", invoice="5")):
             self.send(repeated)
         expect(len(self.executions("invoice.sent")) == before, "a key was used twice")
+        log = self.run("controlplane", "log")
+        expect("has the same" in log, "`log` lacks the event that did not run", log)
         cancelled = self.converse(webhook("invoice.sent", invoice="6"), "accepted")["data"]["executionId"]
         self.command("--as", "admin", "execution", "cancel", cancelled)
         self.remote.post(cancelled, "did not finish")
@@ -363,7 +384,7 @@ def main() -> int:
             ("lists and batches can reply", check.lists),
             ("a repeated status is marked", check.repetition),
             ("the drafter plans a reply", check.drafter),
-            ("a rotated secret and a removed sender apply at once", check.edits),
+            ("a rotated secret and a removed sender or command apply at once", check.edits),
             ("the log replays", check.replay),
             ("a shared control plane runs only the applied channels", check.shared),
             ("gateways need no tokens, post each status once, and replace a killed one", check.replicas),

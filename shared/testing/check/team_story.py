@@ -125,6 +125,9 @@ class Story(Check):
         self.confirm()
         self.until(lambda: self.inbox("bob") == {self.contract}, "he lacks the calls of his new team")
         expect(not self.succeeds("bob", "execution", "get", self.refunds[2]), "he reads his former team's call")
+        report = self.run("controlplane", "report", "changes")
+        for move in ("bob left team finance", "bob joined team legal"):
+            expect(move in report, "the report lacks his move", report)
         self.approve("ann", self.refunds[1])
         expect(self.record(self.refunds[1])["status"] == "blocked", "his earlier vote still counts")
         self.approve("ida", self.refunds[1])
@@ -134,8 +137,12 @@ class Story(Check):
         self.processes.forget(self.up)
         self.start()
         self.run("controlplane", "--as", "admin", "user", "revoke", "ida")
+        addition = ("user", "add", "eve", "--role", "admin")
+        expect(not self.succeeds("ann", *addition), "`--as` a member of a team edits the principals file")
         incidents = self.until(lambda: self.ask("incident.list", code="NO_APPROVER")["items"], "nothing is reported")
         expect(self.refunds[2] in json.dumps(incidents), "the incident names no call", str(incidents))
+        outcome = self.run("controlplane", "--as", "bot", "log", self.refunds[2]).split("Waiting for")[1].splitlines()[0]
+        expect("ann" in outcome and "ida" not in outcome, "the call waits for someone who has left", outcome)
         self.write(finance=["ann", "gus"], legal=["bob"])
         self.confirm()
         for person in ("ann", "gus"):
@@ -181,7 +188,8 @@ class Story(Check):
         expect({f"execution:{self.refunds[2]}", "principal:ida"} <= skipped, "it misses her name", str(request))
 
     def namesake(self) -> None:
-        tokens = {"early": self.ask("principal.add", principalId="early", type="user", roles=["agent"])["token"]}
+        # The principals file applies before the log has recorded its change.
+        tokens = {"early": self.command("user", "add", "early", "--role", "agent")["token"]}
         executions = {}
         for person in ("early", "late"):
             token = self.command("task", "open", "Sign", "--agent", "bot", "--end-user", person)["token"]
@@ -189,7 +197,6 @@ class Story(Check):
             intent = {"workspaceId": "demo", "text": "Sign", "draft": draft}
             executions[person] = self.post("intent.submit", intent, token)["executionId"]
             self.reach(executions[person], "blocked")
-        # The principals file applies before the log has recorded its change.
         tokens["late"] = self.command("user", "add", "late", "--role", "agent")["token"]
         for person, is_end_user in (("early", True), ("late", False)):
             listed = {it["executionId"] for it in self.post("execution.list", {}, tokens[person])["items"]}

@@ -65,8 +65,6 @@ pub struct Channel {
     pub(crate) notices: Rate,
     /// The records of those messages in the log.
     pub(crate) denials: Rate,
-    /// Where early signals wait for their requests.
-    pub(crate) signals: Option<Store>,
     /// The name of a Telegram bot, once a message has needed it.
     pub(crate) own_name: OnceCell<String>,
     pub(crate) voters: Option<std::sync::Arc<crate::Voters>>,
@@ -110,7 +108,6 @@ impl Channel {
             strangers: Rate::new(MESSAGES_PER_SENDER_MAX, STRANGERS_MAX),
             notices: Rate::new(1, NOTICES_MAX),
             denials: Rate::new(1, NOTICES_MAX),
-            signals: None,
             own_name: OnceCell::new(),
             rates: None,
             voters: None,

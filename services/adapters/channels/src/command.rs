@@ -52,6 +52,9 @@ pub struct Command {
     /// Allows the result in a public thread without approval.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub public: bool,
+    /// Whether an edit that is not applied yet removes the command.
+    #[serde(skip)]
+    pub is_suspended: bool,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]

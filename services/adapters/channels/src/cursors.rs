@@ -44,15 +44,6 @@ pub(crate) enum Saved {
 }
 
 impl Cursors {
-    /// Returns the state that the channel's replicas share, if there is one.
-    pub(crate) const fn store(&self) -> Option<&Store> {
-        if let Self::Shared { store, .. } = self {
-            Some(store)
-        } else {
-            None
-        }
-    }
-
     pub(crate) async fn load(&self, channel: &Channel) -> anyhow::Result<Saved> {
         match self {
             Self::Directory(directory) => Ok(read(&file(directory, channel))),

@@ -12,18 +12,26 @@ use crate::{
 };
 
 impl Channel {
-    /// Records the same sender and reason at most once a minute.
+    /// Records each event of a webhook, whose sender is trusted. Records a person and a reason at most once a minute.
     pub(crate) async fn record_denial(&self, message: &Message, reason: &str) {
-        let subject = if self.settings.is_webhook() {
-            "an event".to_owned()
+        if self.settings.is_webhook() {
+            let subject = format!("the event `{:.100}`", message.id);
+            self.record(message, &subject, reason).await;
         } else {
-            format!("a message from `{}`", message.sender)
-        };
-        let description = format!("denied {subject}: {reason}");
-        self.warn(&description);
-        if !self.denials.admit(&description) {
-            return;
+            let subject = format!("a message from `{}`", message.sender);
+            self.record_once(message, &subject, reason).await;
         }
+    }
+
+    /// Records the same subject and reason at most once a minute.
+    pub(crate) async fn record_once(&self, message: &Message, subject: &str, reason: &str) {
+        if self.denials.admit(&format!("{subject}: {reason}")) {
+            self.record(message, subject, reason).await;
+        }
+    }
+
+    async fn record(&self, message: &Message, subject: &str, reason: &str) {
+        self.warn(&format!("denied {subject}: {reason}"));
         let input = json!({
             "workspaceId": self.api.workspace,
             "channelKey": self.name,

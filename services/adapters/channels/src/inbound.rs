@@ -16,6 +16,8 @@ use crate::{
 /// The sender of an older command has probably done it in another way.
 const AGE_SECONDS_MAX: u64 = 60 * 60;
 
+const SUSPENDED: &str = "an edit of the project file removes its command";
+
 impl Channel {
     /// Returns the body of the response.
     pub(crate) async fn accept(self: &Arc<Self>, received: Received) -> Result<String, Problem> {
@@ -79,6 +81,12 @@ impl Channel {
             self.respond(message, &message.id, self.help(is_guest));
             return Ok(());
         }
+        if selection.as_ref().is_some_and(|it| it.command.is_suspended) {
+            self.record_denial(message, SUSPENDED).await;
+            let text = "Denied: this command is no longer available.";
+            self.respond(message, &message.id, text.to_owned());
+            return Ok(());
+        }
         if message
             .sent_at
             .is_some_and(|it| unix_seconds().saturating_sub(it) > AGE_SECONDS_MAX)
@@ -137,9 +145,14 @@ impl Channel {
     async fn accept_event(&self, event: &Message) -> Result<(), Problem> {
         let Some(selection) = self.select(event, false) else {
             let reason = format!("the type `{:.100}` matches no command", event.text);
-            self.record_denial(event, &reason).await;
+            self.record_once(event, "an event", &reason).await;
             return Ok(());
         };
+        if selection.command.is_suspended {
+            // The sender must keep the event, because the edit can be reverted.
+            self.record_once(event, "an event", SUSPENDED).await;
+            return Err(Problem::new(Code::ServiceUnavailable, SUSPENDED));
+        }
         let accepted = match &selection.command.signal {
             Some(name) => self.signal(event, name, &selection).await,
             None => self.submit(event, Sender::System, Some(selection)).await,
@@ -180,7 +193,7 @@ impl Channel {
             .settings
             .commands
             .iter()
-            .filter(|it| it.guests || !is_guest);
+            .filter(|it| !it.is_suspended && (it.guests || !is_guest));
         let prefix = if matches!(self.settings.kind, Kind::GitHub | Kind::Telegram) {
             format!("/{} ", self.name)
         } else {

@@ -68,7 +68,7 @@ impl Channel {
                     if command.is_none_or(|it| it.key.is_none()) {
                         !self.may_run_again(id).await?
                     } else {
-                        self.keeps_key(id).await?
+                        self.keeps_key(id, message).await?
                     }
                 }
                 Err(failure) => return Err(problem(&failure)),
@@ -89,9 +89,7 @@ impl Channel {
 
     /// Returns whether a signal may have arrived for this command's request.
     fn awaits_signals(&self, command: Option<&Command>) -> bool {
-        let mut commands = self.settings.commands.iter();
-        command.is_some_and(|it| it.key.is_some())
-            && commands.any(|it| it.signal.is_some() && it.key.is_some())
+        command.is_some_and(|it| it.key.is_some()) && !self.keyed_signals().is_empty()
     }
 
     /// Returns whether the redelivery of a request is another attempt. A person who wants one writes a new message.
@@ -119,7 +117,7 @@ impl Channel {
 
     /// Returns whether an earlier request makes one with the same `key` a duplicate. Fails if its sender must not take that
     /// as a success.
-    async fn keeps_key(&self, id: ExecutionId) -> Result<bool, Problem> {
+    async fn keeps_key(&self, id: ExecutionId, later: &Message) -> Result<bool, Problem> {
         let found = client::calls::execution(&self.api, id, None).await;
         if found
             .as_ref()
@@ -148,9 +146,8 @@ impl Channel {
             );
             return Err(Problem::new(Code::ServiceUnavailable, detail));
         }
-        self.warn(&format!(
-            "ignored a request with the same `key` as execution {id}"
-        ));
+        let reason = format!("execution {id} has the same `key`");
+        self.record_denial(later, &reason).await;
         Ok(true)
     }
 
@@ -191,18 +188,12 @@ impl Channel {
         let Some(key) = keys.first() else {
             unreachable!("a request has at least one key")
         };
-        if !self.keep_signal(key, name, &data).await? {
-            let detail = "no request has this `key` yet: send the signal again later";
-            return Err(Problem::new(Code::ExecutionNotFound, detail));
-        }
+        self.keep_signal(key, name, &data).await?;
         // The request may have arrived before the signal was stored.
-        if let Some(id) = self.keyed_execution(&keys).await? {
-            return self.deliver_signals(key, id).await;
+        match self.keyed_execution(&keys).await? {
+            Some(id) => self.deliver_signals(key, id).await,
+            None => Ok(()),
         }
-        self.warn(&format!(
-            "keeps a signal `{name}` until its request arrives"
-        ));
-        Ok(())
     }
 
     pub(crate) async fn send_signal(
@@ -219,7 +210,7 @@ impl Channel {
         sent.map(drop).map_err(|it| problem(&it))
     }
 
-    fn execution_id(&self, key: &str) -> ExecutionId {
+    pub(crate) fn execution_id(&self, key: &str) -> ExecutionId {
         keyed_id(
             &self.api.workspace,
             SubmissionEndpoint::Http,
@@ -348,7 +339,7 @@ fn invalid(detail: String) -> Problem {
     Problem::new(Code::InvalidInput, detail)
 }
 
-fn problem(failure: &Failure) -> Problem {
+pub(crate) fn problem(failure: &Failure) -> Problem {
     if let Failure::Rejected(rejection) = failure
         && let Ok(code) = rejection.code.parse()
     {

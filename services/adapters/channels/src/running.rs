@@ -33,11 +33,7 @@ impl Running {
         screen: Screen,
     ) -> Self {
         let mut running = Self::default();
-        let with_store = |mut channel: Channel| {
-            channel.signals = cursors.store().cloned();
-            Arc::new(channel)
-        };
-        let channels: Vec<_> = channels.into_iter().map(with_store).collect();
+        let channels: Vec<_> = channels.into_iter().map(Arc::new).collect();
         let mut started = Vec::new();
         let mut delayed = Vec::new();
         for channel in channels.iter().cloned() {

@@ -50,8 +50,8 @@ const ACCEPTANCE_DELAY_MS: u64 = 1500;
 
 const RETRY_AFTER: Duration = Duration::from_secs(5);
 
-/// Each attempt with an unknown outcome may have posted the message.
-const UNCONFIRMED_ATTEMPTS_MAX: u32 = 3;
+/// Each attempt with an unknown outcome may have posted the message. The delays double, and cover a short outage.
+const UNCONFIRMED_ATTEMPTS_MAX: u32 = 6;
 
 pub struct Reporter {
     channel: Arc<Channel>,
@@ -229,7 +229,7 @@ impl Reporter {
             Err(PostError::OutcomeUnknown(_))
                 if self.cursor.attempts < UNCONFIRMED_ATTEMPTS_MAX =>
             {
-                Ok(Some(RETRY_AFTER))
+                Ok(Some(RETRY_AFTER * 2_u32.pow(self.cursor.attempts - 1)))
             }
             Err(error) => {
                 channel.note(&format!(

@@ -11,7 +11,7 @@ use contracts::{
         intent::{MESSAGE_FIELD, MessageInput, SourceMessage},
     },
     problem::{Code, Problem},
-    registry::{Grant, OperationName},
+    registry::{Grant, OperationName, Role},
     subject::AggregateId,
     task::{LIFETIME_MS_MAX, TaskScope},
     time::Timestamp,
@@ -22,7 +22,9 @@ use domain::{
 };
 use serde_json::{Map, json};
 
-use crate::{call::Call, error_response::IntoProblem, history::History};
+use crate::{
+    call::Call, error_response::IntoProblem, history::History, principal::is_from_provider,
+};
 
 const THREAD_CHARS_MAX: usize = 256;
 const SENDER_CHARS_MAX: usize = 128;
@@ -51,6 +53,12 @@ pub(super) async fn join(
     if let Some(state) = existing.valid_state() {
         actor.task = state.requester().task;
         return Ok(());
+    }
+    if is_from_provider(call, &actor.id) && call.is_linked(actor.id.as_str()) == Some(true) {
+        // Only a provider's token has the user's roles. The link gives the role that a local sender gets.
+        let grants = Role::Agent.grants().iter();
+        let shared = grants.filter(|it| it.is_held_by(call.actor()));
+        actor.grants = shared.map(ToString::to_string).collect();
     }
     if !Grant::IntentSubmit.is_held_by(actor) {
         let detail = format!(

@@ -96,9 +96,13 @@ async fn linked_in_file(
 }
 
 async fn find(intake: &Intake, click: &Click, id: &PrincipalId) -> Result<Principal, Problem> {
-    let found = intake
-        .authenticator
-        .principals()
+    let principals = intake.authenticator.principals();
+    if principals.providers().is_some_and(|it| it.issues(id)) {
+        return Err(denied(format!(
+            "only the identity provider knows the roles of `{id}`: vote in the console"
+        )));
+    }
+    let found = principals
         .find_local_confirmed(&click.target.workspace, id, intake.host.now())
         .await?;
     found.ok_or_else(|| {

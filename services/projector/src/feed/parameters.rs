@@ -185,6 +185,7 @@ impl FeedParameters {
                 statuses: (!status_names.is_empty()).then_some(statuses),
             },
             voter: None,
+            omits_payloads: self.flag("omitPayloads"),
             is_limited: owner.is_some(),
         }
     }
@@ -263,6 +264,7 @@ pub fn approval_filter(principal: &Principal, owner: Option<&Actor>) -> Filter {
             statuses: None,
         },
         voter: Some(principal.actor.clone()),
+        omits_payloads: false,
         is_limited: owner.is_some(),
     }
 }

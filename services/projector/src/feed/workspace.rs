@@ -25,6 +25,7 @@ use contracts::{
     record::RecordedEvent,
     subject::AggregateKind,
 };
+use domain::trace::Payloads;
 use edge::{access::RequestAccess, http::HttpRejection};
 use futures::stream;
 use journal::format_error_chain;
@@ -60,6 +61,7 @@ pub struct Filter {
     pub voter: Option<Actor>,
     /// Whether the client gets only the events of the executions in whose audience it is.
     pub is_limited: bool,
+    pub omits_payloads: bool,
 }
 
 impl Filter {
@@ -345,13 +347,18 @@ impl Feed {
         self.heartbeat = Instant::now() + HEARTBEAT;
         let is_work = recorded.subject.aggregate.kind() == AggregateKind::Execution
             || matches!(recorded.event, LogEvent::ScheduleCreated(_));
-        let payloads = reader.payloads_recorded_by(|read| {
+        let record = |read| {
             if let Some(request) = &self.request
                 && is_work
             {
                 request.record(read);
             }
-        });
+        };
+        let payloads = if self.filter.omits_payloads {
+            Payloads::Masked
+        } else {
+            reader.payloads_recorded_by(record)
+        };
         let status = state.map(|state| state.status);
         let secrets = if reader.is_requester() {
             None

@@ -16,7 +16,7 @@ use journal::{
 use super::{Findings, cursor::ListId};
 use crate::query_context::Api;
 
-/// The number of records that one page covers if a time filter may omit some of them.
+/// The number of records that one page covers if a filter may omit some of them.
 const SCAN_MAX: usize = 1_000;
 
 /// How far the broker's clock may be behind that of the service that created a record.
@@ -49,7 +49,11 @@ pub async fn list(
             None => PrincipalFilter::Any,
         },
     });
-    let is_filtered = input.since.is_some() || input.until.is_some();
+    let owner = input.owner_id.as_ref();
+    let is_filtered = input.since.is_some()
+        || input.until.is_some()
+        || input.execution_id.is_some()
+        || owner.is_some();
     let count = if is_filtered { SCAN_MAX } else { limit + 1 };
     let _permit = api.limiter.acquire(principal).await?;
     let found = match api.host.journal.access_log() {
@@ -64,6 +68,7 @@ pub async fn list(
     for (sequence, record) in found {
         if input.since.is_none_or(|since| record.last_at >= since)
             && input.until.is_none_or(|until| record.at < until)
+            && record.access.may_concern(input.execution_id, owner)
         {
             if items.len() == limit {
                 has_more = true;

@@ -62,7 +62,11 @@ pub async fn list(
         .continues_after()
         .map(|last| list_id.cursor_after(&key(&last.summary)));
     let target = input.execution_id.map_or(Target::Any, Target::Execution);
-    mask_task_secrets(api, principal, &target, &mut page.items).await?;
+    let mut viewer = Viewer::of(api, principal);
+    if input.omit_payloads == Some(true) {
+        viewer = viewer.without_payloads();
+    }
+    mask_task_secrets(api, &viewer, &target, &mut page.items).await?;
     let summaries = page.items.iter_mut().map(|it| &mut it.summary);
     let rejections = summaries.flat_map(|it| it.rejections.iter_mut().flatten());
     let rejections = rejections.collect();
@@ -99,12 +103,14 @@ pub async fn list(
         summary.quorum_unreachable = (!is_reachable).then_some(true);
         item
     };
-    let viewer = Viewer::of(api, principal);
     let mut items = Vec::new();
-    for item in page.items {
+    for mut item in page.items {
         let id = item.summary.execution_id;
         let reader = viewer.of_listed(id, item.requester.as_ref(), target.clone());
         let reader = reader.await?;
+        if approval_filter.audience.is_some() {
+            similar::restrict(api, &viewer, &reader, &mut item.summary).await?;
+        }
         let task_reader = match &item.task {
             // The user's request is what an approver compares a call with.
             Some(task) if reader.is_requester() || !reader.is_in_audience() => {
@@ -200,7 +206,7 @@ fn outline(
 /// Masks the secrets that an entry shares with its task. Those of its own execution were masked when it was stored.
 async fn mask_task_secrets(
     api: &Api,
-    principal: &Principal,
+    viewer: &Viewer,
     target: &Target,
     items: &mut Vec<PendingApproval>,
 ) -> Result<(), Problem> {
@@ -209,7 +215,7 @@ async fn mask_task_secrets(
         .filter_map(|it| Some(it.task.as_ref()?.overview.task_id))
         .collect();
     for id in tasks {
-        let secrets = secrets::of_task(api, &principal.workspace, id).await;
+        let secrets = secrets::of_task(api, viewer.workspace(), id).await;
         let Some(secrets) = log::unless_erased(secrets)? else {
             items.retain(|it| it.task.as_ref().is_none_or(|it| it.overview.task_id != id));
             continue;
@@ -237,7 +243,7 @@ async fn mask_task_secrets(
             if !secrets.is_empty() {
                 let id = summary.execution_id;
                 if derived.as_ref().is_none_or(|it: &(_, _)| it.0 != id) {
-                    let loaded = summaries::load(api, principal, id, target.clone());
+                    let loaded = summaries::load(api, viewer, id, target.clone());
                     derived = Some((id, loaded.await?));
                 }
                 let call = derived

@@ -4,14 +4,15 @@ use std::collections::BTreeSet;
 
 use auth::principals::Principal;
 use contracts::{
-    ids::ExecutionId,
+    connection::Connection,
+    ids::{ExecutionId, WorkspaceId},
     operations::{
         connection::{ListInput, ListOutput, PersonalTool},
         execution::WaitingFor,
     },
     problem::{Code, Problem},
 };
-use domain::execution::Execution;
+use domain::{catalogue::Catalogue, execution::Execution};
 
 use crate::{
     database::read::executions::{ExecutionFilter, PageStart},
@@ -69,7 +70,7 @@ pub async fn list(
         if connection.is_some() || enabled.contains(skill) {
             items.push(PersonalTool {
                 skill: skill.clone(),
-                connection: connection.cloned(),
+                connection: connection.map(|it| with_current_hosts(it, workspace, &catalogue)),
                 need,
                 execution_id,
             });
@@ -79,6 +80,22 @@ pub async fn list(
         items,
         position: Some(log::catalogue_position(catalogue.sequence())),
     })
+}
+
+/// Omits the hosts that have been revoked, whose permission does not pass to a later principal with their name.
+fn with_current_hosts(
+    connection: &Connection,
+    workspace: &WorkspaceId,
+    catalogue: &Catalogue,
+) -> Connection {
+    let principals = catalogue.principals();
+    let mut connection = connection.clone();
+    connection.hosts.retain(|host| {
+        let entry = principals.get(workspace, &host.id);
+        entry.is_none_or(|it| it.history.revoked.is_none())
+            && principals.host(workspace, &host.id) == *host
+    });
+    connection
 }
 
 /// Returns the caller's latest executions that wait for an account.

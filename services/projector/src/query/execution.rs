@@ -55,7 +55,9 @@ pub async fn get(api: &Api, principal: &Principal, input: GetInput) -> Result<Ge
     let summaries = match &history {
         _ if input.include_summaries != Some(true) => None,
         Some(history) => summaries::of_history(api, &reader, &history.events).await?,
-        None => summaries::load(api, principal, id, Target::Execution(id)).await?,
+        None => {
+            summaries::load(api, &Viewer::of(api, principal), id, Target::Execution(id)).await?
+        }
     };
     if is_masked {
         let secrets = if let Some(history) = history {

@@ -56,7 +56,7 @@ pub async fn get(api: &Api, principal: &Principal, input: GetInput) -> Result<Ge
     let _permit = api.limiter.acquire(principal).await?;
     Ok(GetOutput {
         principal: entry.history.summary(id),
-        work: work(api, workspace, owner, catalogue.principals()).await?,
+        work: work(api, principal, owner, catalogue.principals()).await?,
         position: Some(log::catalogue_position(catalogue.sequence())),
     })
 }
@@ -98,10 +98,11 @@ async fn votes(api: &Api, workspace: &WorkspaceId, voter: &PrincipalId) -> Resul
 
 async fn work(
     api: &Api,
-    workspace: &WorkspaceId,
+    caller: &Principal,
     owner: Actor,
     directory: &Directory,
 ) -> Result<Work, Problem> {
+    let workspace = &caller.workspace;
     let reader = &api.reader;
     let now = api.host.now();
     let principals = api.authenticator.principals();
@@ -126,6 +127,9 @@ async fn work(
     };
     let executions = reader.executions(&unfinished, PageStart::Offset(0), WORK_ITEMS_MAX, false);
     let (executions, _) = executions.await?;
+    let (retention, _) = super::retention::load(api, caller).await?;
+    let erasures = retention.requests.pending_of(&owner);
+    let erasures: Vec<_> = erasures.take(WORK_ITEMS_MAX as usize).cloned().collect();
     let enabled = ScheduleFilter {
         owner: Some(owner),
         workspace: workspace.clone(),
@@ -146,6 +150,7 @@ async fn work(
             .map(|it| it.created.schedule_id)
             .collect(),
         schedule_count: schedules.total,
+        erasures: (!erasures.is_empty()).then_some(erasures),
     })
 }
 

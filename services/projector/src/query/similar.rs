@@ -3,14 +3,53 @@
 use std::collections::BTreeMap;
 
 use contracts::{
-    ids::WorkspaceId, operations::approval::SimilarRejection, problem::Problem,
-    subject::AggregateId, truncate,
+    ids::WorkspaceId,
+    operations::approval::{ApprovalSummary, SimilarRejection},
+    problem::Problem,
+    subject::AggregateId,
+    truncate,
 };
 
-use crate::{log, query_context::Api, secrets};
+use crate::{
+    log,
+    payload_access::{PayloadReader, Viewer},
+    query_context::Api,
+    secrets,
+};
 
 /// A batch repeats a reason for each of its items. The rejected execution has the whole text.
 const REASON_CHARS_MAX: usize = 300;
+
+const UNREADABLE_REASON: &str = "(only those who decided that request can read the reason)";
+
+/// Restricts the similar requests for a caller who reads only the calls in whose audience it is. Someone who decides a
+/// request must know that similar ones exist. Its requester could use that to test what others have requested.
+pub(super) async fn restrict(
+    api: &Api,
+    viewer: &Viewer,
+    reader: &PayloadReader,
+    summary: &mut ApprovalSummary,
+) -> Result<(), Problem> {
+    if reader.is_account_owner() || !reader.may_read() {
+        summary.alike = None;
+        summary.alike_count = None;
+        summary.rejections = None;
+        summary.rejection_count = None;
+    }
+    for rejection in summary.rejections.iter_mut().flatten() {
+        let id = rejection.execution_id;
+        let execution = AggregateId::execution(viewer.workspace().clone(), id);
+        let requester = api.reader.requester(&execution).await?;
+        if !viewer
+            .of_execution(id, requester.as_ref())
+            .await?
+            .may_read()
+        {
+            UNREADABLE_REASON.clone_into(&mut rejection.reason);
+        }
+    }
+    Ok(())
+}
 
 /// Masks each reason with the secrets of its own execution and task, and truncates it.
 pub(super) async fn mask_reasons(

@@ -166,6 +166,12 @@ fn get(name: OperationName, output: &Value, in_path: &[&str], suffix: &str) -> V
             "304".to_owned(),
             json!({ "description": unchanged, "headers": etag() }),
         );
+        let too_long = "The URL is too long. Use `POST` for large inputs.";
+        let content = json!({ "text/plain": { "schema": { "type": "string" } } });
+        for status in ["414", "431"] {
+            let response = json!({ "description": too_long, "content": content });
+            responses.insert(status.to_owned(), response);
+        }
     }
     described
 }

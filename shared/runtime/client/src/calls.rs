@@ -233,9 +233,9 @@ pub fn if_permitted<T>(result: Result<T, Failure>) -> Result<Option<T>, Failure>
     }
 }
 
-/// Returns the calls that wait for anyone's approval.
+/// Returns the calls that wait for anyone's approval, without their payloads.
 pub async fn waiting_calls(api: &Api) -> Result<Vec<ApprovalSummary>, Failure> {
-    let input = json!({ "all": true, "limit": LIMIT_MAX });
+    let input = json!({ "all": true, "omitPayloads": true, "limit": LIMIT_MAX });
     all_items(api, OperationName::ApprovalList, input).await
 }
 

@@ -268,6 +268,10 @@ impl GlobalArgs {
         context.select_identity(self.identity.as_deref(), default_identity)
     }
 
+    pub const fn has_named_identity(&self) -> bool {
+        self.identity.is_some()
+    }
+
     pub fn home(&self) -> Option<&Path> {
         self.home.as_deref()
     }

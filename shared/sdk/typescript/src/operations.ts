@@ -66,8 +66,12 @@ export type AccessKind =
 export interface AccessListInput {
   /** The `nextCursor` from the previous response. Use the same filters. */
   cursor?: string;
+  /** Filters by execution. Includes the lists, feeds and exports that name no execution, and may have covered it. */
+  executionId?: string;
   kind?: AccessKind;
   limit?: number;
+  /** Filters by the requester of the data. Includes the reads and exports that name no requester. */
+  ownerId?: string;
   /** Filters by the principal that made the request. */
   principalId?: string;
   /** Omits records whose last occurrence is before this time. */
@@ -232,6 +236,8 @@ export interface ApprovalListInput {
   cursor?: string;
   executionId?: string;
   limit?: number;
+  /** Whether to omit the inputs and other payloads. The access log then records no read. */
+  omitPayloads?: boolean;
 }
 
 /** The status of a similar step or an earlier attempt. */
@@ -3984,6 +3990,8 @@ export interface OpenVote {
 
 /** A principal's work in progress. Each list contains at most 100 items. */
 export interface Work {
+  /** The erasure requests with pending targets that the principal has requested. */
+  erasures?: string[];
   executionCount: number;
   /** The unfinished executions that the principal requested. */
   executions: string[];

@@ -91,3 +91,4 @@ channels:
       - { match: invoice.sent, playbook: await-payment, key: "{data.invoice}", with: { invoice: "{data.invoice}" } }
       - { match: invoice.paid, signal: paid, execution: "{data.execution}" }
       - { match: invoice.settled, signal: paid, key: "{data.invoice}" }
+      - { match: invoice.noted, signal: noted, key: "{data.invoice}", with: { email: "{data.email}" } }

@@ -180,7 +180,7 @@ impl Report {
         let groups = [
             (
                 &self.already_sent,
-                "had already sent a call, which may take effect",
+                "may already have sent a call, which can take effect",
             ),
             (&self.finished, "finished anyway"),
         ];

@@ -213,8 +213,10 @@ impl AppliedChannels {
             self.start(inputs).await.map_err(|it| failed(it.chain()))?;
         }
         if has_unlinked {
-            self.screen
-                .note("channel", "the removed senders are already denied");
+            self.screen.note(
+                "channel",
+                "the removed senders and commands are already denied",
+            );
         }
         Ok(())
     }

@@ -20,7 +20,7 @@ use contracts::{
     },
     registry::{Grant, Role},
 };
-use rules::people::is_from_provider;
+use rules::people::{group_of, is_from_provider};
 
 use crate::{
     file::{Origin, ProjectFile, Rule, Tool},
@@ -170,19 +170,38 @@ pub(crate) fn validate(file: &ProjectFile) -> Vec<Problem> {
                 "strangers cannot act as a person: use a new name, such as `visitor`",
             ));
         }
-        if let Some(id) = channel.users.values().find(|it| is_from_provider(it)) {
-            problems.push(problem(
-                name,
-                "/users",
-                &format!(
-                    "the roles of `{id}` are known only to its identity provider: link a local user. \
-                     Give only one of a person's two accounts the right to approve, or the person \
-                     can approve their own calls"
-                ),
-            ));
+        for id in channel.users.values().filter(|it| is_from_provider(it)) {
+            if let Some(group) = restricted_group(file, id, is_person) {
+                let message = format!(
+                    "a message has no token that states the groups of `{id}`, so it would evade a rule for `{group}`: \
+                     in that rule, name people, or a team that lists them"
+                );
+                problems.push(problem(name, "/users", &message));
+            }
         }
     }
     problems
+}
+
+/// Returns a name in an `ask` or a `deny` that may include a provider's user, although only the provider knows that.
+fn restricted_group<'a>(
+    file: &'a ProjectFile,
+    user: &PrincipalId,
+    is_person: impl Fn(&PrincipalId) -> bool,
+) -> Option<&'a str> {
+    let restrictions = file.rules.iter().filter(|it| it.allow.is_none());
+    let names = restrictions.flat_map(|it| &it.user).flat_map(Several::iter);
+    names.map(|it| it.trim()).find(|name| {
+        match file.teams.get(*name) {
+            Some(members) => {
+                !members.contains(user) && members.iter().any(|it| group_of(it).is_some())
+            }
+            // A rule can name a provider's group directly.
+            None => !name
+                .parse()
+                .is_ok_and(|it| is_person(&it) || is_from_provider(&it)),
+        }
+    })
 }
 
 /// Adds each channel's principal and guest, and lets its linked users submit requests.

@@ -118,6 +118,7 @@ impl Plan {
             .chain(compiled.warnings.clone())
             .chain(report.bypasses)
             .chain(crate::channels::commands::reply_warning(&project.file))
+            .chain(crate::channels::commands::key_warnings(&project.file))
             .chain(crate::channels::audience_warnings(&project.file))
             .map(|it| project.source.describe(&it));
         let mut plan = Self {

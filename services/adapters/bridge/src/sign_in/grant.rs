@@ -4,13 +4,14 @@ use std::{borrow::Cow, time::Duration};
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use oauth2::{
-    AsyncHttpClient as _, AuthType, AuthorizationCode, ClientId, ClientSecret, EndpointNotSet,
-    EndpointSet, HttpRequest, PkceCodeVerifier, RefreshToken, RequestTokenError,
-    StandardRevocableToken, TokenResponse as _, TokenUrl,
-    basic::{BasicErrorResponse, BasicRevocationErrorResponse, BasicTokenIntrospectionResponse},
-    url::form_urlencoded,
+    AsyncHttpClient as _, AuthType, AuthorizationCode, ClientId, ClientSecret, EndpointSet,
+    HttpRequest, PkceCodeVerifier, RefreshToken, RequestTokenError, TokenResponse as _, TokenUrl,
+    basic::BasicErrorResponse, url::form_urlencoded,
 };
-use outbound_auth::{Secrets, oauth::renewal_delay};
+use outbound_auth::{
+    Secrets,
+    oauth::{renewal_delay, request::OAuthClient},
+};
 use reqwest::header::{AUTHORIZATION, CONTENT_TYPE};
 use rmcp::transport::auth::OAuthTokenResponse;
 use serde::{Deserialize, Serialize};
@@ -36,19 +37,6 @@ const INVALID_RESPONSE: &str = "the token endpoint returned an invalid response"
 
 /// The delay before a failed renewal is retried while the token is still valid.
 const RENEWAL_RETRY_MS: u64 = 5000;
-
-type OAuthClient<HasTokenUrl> = oauth2::Client<
-    BasicErrorResponse,
-    OAuthTokenResponse,
-    BasicTokenIntrospectionResponse,
-    StandardRevocableToken,
-    BasicRevocationErrorResponse,
-    EndpointNotSet,
-    EndpointNotSet,
-    EndpointNotSet,
-    EndpointNotSet,
-    HasTokenUrl,
->;
 
 #[derive(Clone, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
@@ -273,10 +261,10 @@ impl Authorizer {
     fn oauth_client(
         &self,
         endpoint: &TokenEndpoint,
-    ) -> Result<OAuthClient<EndpointSet>, CredentialsError> {
+    ) -> Result<OAuthClient<OAuthTokenResponse, EndpointSet>, CredentialsError> {
         let url = TokenUrl::from_url(self.http.parse_url(&endpoint.url)?);
         let id = ClientId::new(endpoint.client.id.clone());
-        let mut client = OAuthClient::<EndpointNotSet>::new(id).set_token_uri(url);
+        let mut client = OAuthClient::<OAuthTokenResponse>::new(id).set_token_uri(url);
         if let Some(secret) = self.client_secret(endpoint)? {
             client = client.set_client_secret(ClientSecret::new(secret));
         }

@@ -255,7 +255,7 @@ async function correctionInGerman({ submit, pending, call, open, tokens, checkPa
 
   // An administrator sees what is waiting, and why she has no vote.
   const admin = await open(tokens.admin, '/approvals');
-  await (await openRequest(admin, id)).getByText('you do not have the approver role').waitFor();
+  await (await openRequest(admin, id)).getByText('you are not an approver').waitFor();
   await checkPage('inbox-without-vote', admin);
   await admin.close();
   await page.close();

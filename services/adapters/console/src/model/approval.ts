@@ -46,7 +46,7 @@ export function couldApprove({ approval, actorId, actorVia }: ApprovalSummary, v
 /** Explains why an approver who is not excluded has no vote on a call. */
 export function noVoteReason({ approval, actorId, actorVia }: ApprovalSummary, viewer: Viewer): string {
   if (!viewer?.grants.includes('execution.approve'))
-    return 'You cannot vote, because you do not have the approver role. Sign in as an approver, or have an administrator give you that role.';
+    return 'You cannot vote, because you are not an approver. Sign in as one, or have an administrator add you to those who decide this call.';
   if ([actorId, actorVia].includes(viewer.id)) return 'You cannot vote on your own request.';
   if (approval.votes.some(({ by, onBehalfOf }) => [by, onBehalfOf].includes(viewer.id)))
     return 'You have already voted.';
@@ -116,7 +116,7 @@ export function warningsOf(item: ApprovalSummary): string[] {
     'May repeat an effect': item.earlierEffects?.length,
     'Untrusted source': item.impact?.origins?.some(({ origin }) => origin === 'untrusted'),
     'Unverified source': item.impact?.origins?.some(({ origin }) => origin === 'unknown'),
-    'Requester revoked': item.requesterRevoked,
+    [`Requester${item.actorVia ? ` or ${item.actorVia}` : ''} revoked`]: item.requesterRevoked,
     'On hold': item.held,
   };
   return evidenceLabels([item]).concat(

@@ -185,7 +185,7 @@ async fn describe_change(
     let execution = contracts::subject::AggregateId::execution(principal.workspace.clone(), id);
     secrets::mask(&secrets::of_execution(api, &execution).await?, change)?;
     // An error must fail the page, because a missing call would understate the money that becomes automatic.
-    let summaries = summaries::load(api, principal, id, Target::Any).await?;
+    let summaries = summaries::load(api, &Viewer::of(api, principal), id, Target::Any).await?;
     for (id, step) in &mut change.steps {
         step.call = summaries.as_ref().and_then(|it| it.call(id)).cloned();
     }

@@ -18,6 +18,10 @@ message! {
         kind: AccessKind,
         /// Filters by the principal that made the request.
         principal_id: PrincipalId,
+        /// Filters by execution. Includes the lists, feeds and exports that name no execution, and may have covered it.
+        execution_id: ExecutionId,
+        /// Filters by the requester of the data. Includes the reads and exports that name no requester.
+        owner_id: PrincipalId,
         /// Omits records whose last occurrence is before this time.
         since: Timestamp,
         /// Omits records whose first occurrence is at or after this time.
@@ -96,6 +100,25 @@ impl Access {
             code: None,
             reason: None,
         }
+    }
+
+    /// Returns whether this access may have concerned the specified execution, and the data of the specified requester.
+    pub fn may_concern(&self, execution: Option<ExecutionId>, owner: Option<&PrincipalId>) -> bool {
+        let is_read = matches!(
+            self.kind,
+            AccessKind::PayloadRead | AccessKind::Export | AccessKind::Backup | AccessKind::Dropped
+        );
+        let has_execution = match (execution, self.execution_id) {
+            (None, _) => true,
+            (Some(wanted), Some(named)) => wanted == named,
+            (Some(_), None) => is_read && self.schedule_id.is_none(),
+        };
+        let has_owner = match (owner, &self.owner_id) {
+            (None, _) => true,
+            (Some(wanted), Some(named)) => wanted == named,
+            (Some(_), None) => is_read,
+        };
+        has_execution && has_owner
     }
 
     /// Returns the record of a single occurrence.

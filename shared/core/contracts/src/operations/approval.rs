@@ -28,6 +28,8 @@ message! {
         /// Whether to include approvals that only others can vote on.
         all: bool,
         execution_id: ExecutionId,
+        /// Whether to omit the inputs and other payloads. The access log then records no read.
+        omit_payloads: bool,
         #[schemars(extend("minimum" = 1, "maximum" = LIMIT_MAX))]
         limit: u32,
         /// The `nextCursor` from the previous response. Use the same filters.

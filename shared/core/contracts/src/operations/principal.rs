@@ -7,7 +7,7 @@ use crate::{
     canonical::Digest,
     facts::ActorType,
     hold::REASON_CHARS_MAX,
-    ids::{ExecutionId, PrincipalId, ScheduleId, StepId},
+    ids::{ErasureName, ExecutionId, PrincipalId, ScheduleId, StepId},
     position::Positions,
     principal::{GRANTS_MAX, PrincipalSource},
     registry::Role,
@@ -128,6 +128,9 @@ message! {
         /// The enabled schedules that the principal owns.
         schedules: Vec<ScheduleId>,
         schedule_count: u64,
+    }, optional {
+        /// The erasure requests with pending targets that the principal has requested.
+        erasures: Vec<ErasureName>,
     }
 
     output OpenVote {

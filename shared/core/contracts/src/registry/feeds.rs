@@ -136,6 +136,12 @@ static WORKSPACE: Feed = Feed {
             description: "Returns only events after which the execution has one of these statuses.",
             schema: || schemars::schema_for!(Several<Status>),
         },
+        Parameter {
+            name: "omitPayloads",
+            location: ParameterLocation::Query,
+            description: "Whether to omit personal data from `data`. The access log then records no read.",
+            schema: || schemars::schema_for!(bool),
+        },
     ],
     ends: false,
     errors: &[],

@@ -7,6 +7,7 @@ use contracts::{
     erasure::{Fingerprint, Target},
     event::Event,
     events::workspace::{ErasureCancelled, ErasureRequested},
+    facts::Actor,
     ids::ErasureName,
     operations::erasure::{ErasureRequest, ErasureStatus, PENDING_MAX},
     problem::{Code, Problem},
@@ -177,6 +178,13 @@ impl Requests {
     pub fn omits(&self, name: &Fingerprint, created_at: Timestamp) -> bool {
         let mut times = self.0.values().filter_map(|it| it.names.get(name));
         times.any(|requested_at| created_at <= *requested_at)
+    }
+
+    /// Returns the requests with a pending target that lapses if this actor is revoked.
+    pub fn pending_of<'a>(&'a self, author: &'a Actor) -> impl Iterator<Item = &'a ErasureName> {
+        let is_own = |request: &Request| request.pending.values().any(|it| author.owns(&it.by));
+        let own = self.0.iter().filter(move |it| is_own(it.1));
+        own.map(|it| it.0)
     }
 
     pub fn get(&self, name: &ErasureName) -> Result<ErasureRequest, RequestError> {

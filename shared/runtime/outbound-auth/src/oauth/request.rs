@@ -22,9 +22,10 @@ const TIMEOUT: Duration = Duration::from_secs(15);
 /// The maximum size of a token response. Real ones are a few kilobytes, even with several JWTs.
 const RESPONSE_BYTES_MAX: usize = 256 * 1024;
 
-type OAuthClient = oauth2::Client<
+/// A client that uses only the token endpoint.
+pub type OAuthClient<Response, HasTokenUrl = EndpointNotSet> = oauth2::Client<
     BasicErrorResponse,
-    StandardTokenResponse<IdToken, BasicTokenType>,
+    Response,
     BasicTokenIntrospectionResponse,
     StandardRevocableToken,
     BasicRevocationErrorResponse,
@@ -32,8 +33,10 @@ type OAuthClient = oauth2::Client<
     EndpointNotSet,
     EndpointNotSet,
     EndpointNotSet,
-    EndpointNotSet,
+    HasTokenUrl,
 >;
+
+type Response = StandardTokenResponse<IdToken, BasicTokenType>;
 
 #[derive(Debug, Serialize, Deserialize)]
 struct IdToken {
@@ -102,7 +105,7 @@ struct Transport<'a>(&'a Client);
 
 impl TokenRequest<'_> {
     pub async fn send(&self, http: &Client) -> Result<Tokens, RequestError> {
-        let mut client = OAuthClient::new(ClientId::new(self.client_id.to_owned()))
+        let mut client = OAuthClient::<Response>::new(ClientId::new(self.client_id.to_owned()))
             .set_token_uri(TokenUrl::from_url(self.url.clone()));
         if let Some(secret) = self.client_secret {
             client = client.set_client_secret(ClientSecret::new(secret.to_owned()));

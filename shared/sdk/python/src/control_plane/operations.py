@@ -76,8 +76,12 @@ class AccessListInput(TypedDict):
 
     # The `nextCursor` from the previous response. Use the same filters.
     cursor: NotRequired[str]
+    # Filters by execution. Includes the lists, feeds and exports that name no execution, and may have covered it.
+    executionId: NotRequired[str]
     kind: NotRequired[AccessKind]
     limit: NotRequired[int]
+    # Filters by the requester of the data. Includes the reads and exports that name no requester.
+    ownerId: NotRequired[str]
     # Filters by the principal that made the request.
     principalId: NotRequired[str]
     # Omits records whose last occurrence is before this time.
@@ -261,6 +265,8 @@ class ApprovalListInput(TypedDict):
     cursor: NotRequired[str]
     executionId: NotRequired[str]
     limit: NotRequired[int]
+    # Whether to omit the inputs and other payloads. The access log then records no read.
+    omitPayloads: NotRequired[bool]
 
 # The status of a similar step or an earlier attempt.
 AlikeStatus = Literal["completed", "waiting", "started", "may_have_been_done"]
@@ -3803,6 +3809,8 @@ class OpenVote(TypedDict):
 class Work(TypedDict):
     """A principal's work in progress. Each list contains at most 100 items."""
 
+    # The erasure requests with pending targets that the principal has requested.
+    erasures: NotRequired[list[str]]
     executionCount: int
     # The unfinished executions that the principal requested.
     executions: list[str]

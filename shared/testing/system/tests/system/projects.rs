@@ -1,5 +1,6 @@
 //! A project file on a running control plane. `project_story.py` checks it with real MCP servers.
 
+mod channels;
 mod desktop;
 mod invitations;
 mod overlaps;

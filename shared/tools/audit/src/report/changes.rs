@@ -1,5 +1,7 @@
 //! The rows about changes to the catalog. To add an event, add an arm to [`Changes::describe`].
 
+mod teams;
+
 use std::collections::BTreeMap;
 
 use contracts::{
@@ -18,6 +20,7 @@ use contracts::{
 };
 use serde_json::json;
 
+use self::teams::TeamHistory;
 use super::{Cells, RowSource, actor_cells, cell, period::Period};
 
 pub const COLUMNS: [&str; 8] = [
@@ -37,6 +40,7 @@ pub struct Changes {
     requesters: BTreeMap<(AggregateId, String), Actor>,
     /// The latest permissions of each principal ID, as text.
     permissions: BTreeMap<AggregateId, String>,
+    teams: TeamHistory,
 }
 
 struct Change {
@@ -70,9 +74,11 @@ impl Changes {
         Some(match &recorded.event {
             Event::PolicyActivationRequested(it) => {
                 requesters.insert(key(&it.hash), it.by.clone());
+                self.teams.request(key(&it.hash), &it.bundle);
                 Change::new(&it.hash, Some(&it.by)).details(&join(it.bundle.policies.keys(), ", "))
             }
-            Event::PolicyActivated(it) => Change::new(&it.hash, requesters.get(&key(&it.hash))),
+            Event::PolicyActivated(it) => Change::new(&it.hash, requesters.get(&key(&it.hash)))
+                .details(&self.teams.activate(&key(&it.hash))),
             Event::PolicyRefused(it) => {
                 let findings = join(it.findings.iter().map(|it| &it.message), "\n");
                 Change::new(&it.hash, requesters.get(&key(&it.hash))).reason(Some(&findings))

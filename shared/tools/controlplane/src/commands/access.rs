@@ -2,7 +2,7 @@
 
 use client::failure::Failure;
 use contracts::{
-    ids::PrincipalId,
+    ids::{ExecutionId, PrincipalId},
     operations::{
         access::{AccessKind, AccessRecord, AccessTransport, ListInput, ListOutput},
         bounds::LIMIT_MAX,
@@ -38,6 +38,12 @@ pub struct Args {
     /// Filter by the principal that made the request
     #[arg(long, value_name = "ID")]
     principal: Option<PrincipalId>,
+    /// Filter by execution, including the lists and exports that may have covered it
+    #[arg(long, value_name = "ID")]
+    execution: Option<ExecutionId>,
+    /// Filter by the requester whose data was read, including the reads that may have covered it
+    #[arg(long, value_name = "ID")]
+    owner: Option<PrincipalId>,
     /// Start of the period, inclusive: a timestamp, or a relative time such as 24h
     #[arg(long, value_name = "WHEN", value_parser = parse_timestamp)]
     since: Option<Timestamp>,
@@ -54,6 +60,8 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
     let mut input = ListInput {
         kind: args.kind,
         principal_id: args.principal,
+        execution_id: args.execution,
+        owner_id: args.owner,
         since: args.since,
         until: args.until,
         limit: None,

@@ -33,6 +33,7 @@ pub struct Args {
 pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
     let session = global.session("approver")?;
     let mut input = ListInput {
+        omit_payloads: None,
         all: Some(args.all),
         execution_id: args.execution,
         limit: Some(PAGE_SIZE),

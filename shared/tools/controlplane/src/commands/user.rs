@@ -20,7 +20,7 @@ use contracts::{
     ids::{PrincipalId, WorkspaceId},
     operations::principal::{AddInput, ChangeOutput, ReinstateInput, RotateInput, TokenOutput},
     principal::{OVERLAP_MINUTES_DEFAULT, PrincipalSource},
-    registry::{OperationName, Role},
+    registry::{Grant, OperationName, Role},
     time::Timestamp,
 };
 use host::clock::{Ambient as _, System};
@@ -120,7 +120,12 @@ pub async fn run(command: Command, global: &GlobalArgs) -> Result<(), Failure> {
     match command {
         Command::Add(args) => add(args, global).await,
         Command::List { target, revoked } => {
-            list::run(target.resolve(global)?, revoked, global).await
+            list::run(
+                target.resolve(global, Grant::PrincipalRead).await?,
+                revoked,
+                global,
+            )
+            .await
         }
         Command::Change(args) => change::run(args, global).await,
         Command::Rotate(args) => rotate(args, global).await,
@@ -154,7 +159,7 @@ async fn add(args: AddArgs, global: &GlobalArgs) -> Result<(), Failure> {
     );
     require_permissions(&roles, &grants)?;
     let is_narrowed = args.roles.iter().any(|role| !roles.contains(role));
-    match args.target.resolve(global)? {
+    match args.target.resolve(global, Grant::PrincipalManage).await? {
         Target::Remote(api) => {
             let input = AddInput {
                 principal_id: id.clone(),
@@ -244,7 +249,13 @@ added_at: Some(System.now()),
 async fn rotate(args: RotateArgs, global: &GlobalArgs) -> Result<(), Failure> {
     let id = &args.id;
     let screen = global.screen();
-    match args.target.resolve(global)?.of_user(id).await? {
+    match args
+        .target
+        .resolve(global, Grant::PrincipalManage)
+        .await?
+        .of_user(id)
+        .await?
+    {
         Target::Remote(api) => {
             let input = RotateInput {
                 principal_id: id.clone(),

@@ -68,7 +68,7 @@ impl ChannelsCopy {
         self.loaded = loaded.ok().flatten();
     }
 
-    /// Follows the applied versions. Returns whether a sender has lost access because this copy no longer links them,
+    /// Follows the applied versions. Returns whether this copy has removed a sender or a command,
     /// which need not wait for `apply`.
     pub fn select(&mut self, applied: &BTreeMap<ChannelName, AppliedChannel>) -> bool {
         let before = self.matched.clone();
@@ -158,7 +158,7 @@ impl Matched {
     }
 }
 
-/// Keeps only the senders that `edited` still links in the same way.
+/// Keeps only the senders that `edited` still links in the same way, and suspends the commands that it lacks.
 fn narrow(channel: &Settings, edited: Option<&Settings>) -> Settings {
     let mut channel = channel.clone();
     channel
@@ -167,6 +167,12 @@ fn narrow(channel: &Settings, edited: Option<&Settings>) -> Settings {
     channel
         .guest
         .take_if(|guest| edited.is_none_or(|it| it.guest.as_ref() != Some(guest)));
+    for command in &mut channel.commands {
+        let mut remaining = edited.iter().flat_map(|it| &it.commands);
+        let same = remaining.find(|it| it.pattern == command.pattern);
+        command.is_suspended = same.is_none();
+        command.guests &= same.is_none_or(|it| it.guests);
+    }
     channel
 }
 

@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use contracts::bundle::Bundle;
-use rules::{ownership::ConsoleRules, settings::settings};
+use contracts::{bundle::Bundle, ids::ChannelName, wording::count};
+use rules::{ownership::ConsoleRules, people::is_from_provider, settings::settings};
 use serde::Serialize;
 use serde_json::json;
 
@@ -59,6 +59,9 @@ pub(super) fn declared(project: &Project, workspace: &Workspace) -> Vec<Change> 
         (&earlier.channels, &record.channels),
         &file.channels,
     ));
+    let removed = earlier.channels.keys();
+    let removed = removed.filter(|it| !file.channels.contains_key(*it));
+    confirmed.extend(removed.filter_map(|it| describe_waiting_requests(it, workspace)));
     let linked: BTreeSet<_> = file
         .channels
         .values()
@@ -66,7 +69,7 @@ pub(super) fn declared(project: &Project, workspace: &Workspace) -> Vec<Change> 
         .collect();
     let unknown = linked
         .into_iter()
-        .filter(|it| workspace.principal(it.as_str()).is_none());
+        .filter(|it| workspace.principal(it.as_str()).is_none() && !is_from_provider(it));
     confirmed.extend(unknown.map(|it| format!("! {it} becomes a new user")));
     if !file.rules.is_empty() {
         let console = ConsoleRules::of(&workspace.bundle).rules;
@@ -75,7 +78,7 @@ pub(super) fn declared(project: &Project, workspace: &Workspace) -> Vec<Change> 
     }
     confirmed.extend(written_changes(project, &workspace.bundle, &earlier));
     if let number @ 1.. = stranded(project, workspace).len() {
-        let calls = contracts::wording::count(number as u64, "waiting call");
+        let calls = count(number as u64, "waiting call");
         confirmed.push(format!("! this cancels {calls} to the changed tools"));
     }
     changes.extend(confirmed.into_iter().map(Change::confirmed));
@@ -159,4 +162,18 @@ fn written_changes(project: &Project, active: &Bundle, earlier: &Record) -> Vec<
         .map(|(at, _)| format!("~ {}", name(at)))
         .chain(removed.map(|at| format!("- {}", name(at))))
         .collect()
+}
+
+/// Removing a channel revokes its principal, which holds its requests. A later channel with that name cannot read them.
+fn describe_waiting_requests(removed: &ChannelName, workspace: &Workspace) -> Option<String> {
+    let principal = Some(channels::settings::principal(removed));
+    let approvals = workspace.approvals.iter();
+    let own = approvals.filter(|it| it.actor_id == principal || it.actor_via == principal);
+    let executions: BTreeSet<_> = own.map(|it| it.execution_id).collect();
+    (!executions.is_empty()).then(|| {
+        let requests = count(executions.len() as u64, "waiting request");
+        format!(
+            "! this holds {requests} from channel {removed}, which can never reply to them: decide them first"
+        )
+    })
 }

@@ -55,6 +55,27 @@ pub(crate) fn reply_warning(file: &ProjectFile) -> Option<Problem> {
         .then(|| Problem::new(format!("/rules/{index}"), message))
 }
 
+/// Warns of commands that do different things under the same `key`, of which only the first event would run.
+pub(crate) fn key_warnings(file: &ProjectFile) -> Vec<Problem> {
+    let mut warnings = Vec::new();
+    for (name, channel) in &file.channels {
+        let mut first = BTreeMap::new();
+        let commands = channel.commands.iter().enumerate();
+        for (index, command) in commands.filter(|it| it.1.signal.is_none()) {
+            let Some(key) = &command.key else { continue };
+            let earlier: &Command = first.entry(key).or_insert(command);
+            if (&earlier.call, &earlier.playbook) != (&command.call, &command.playbook) {
+                let message = format!(
+                    "`{}` has the same `key`, so only the first of both events runs: add a prefix, as in `{}-{key}`",
+                    earlier.pattern, command.pattern
+                );
+                warnings.push(problem(name, &format!("/commands/{index}"), &message));
+            }
+        }
+    }
+    warnings
+}
+
 /// Returns the name of each playbook, with and without its skill.
 fn playbooks(tools: &BTreeMap<SkillKey, Skills>, workspace: &Workspace) -> Vec<String> {
     let mut qualified = Vec::new();

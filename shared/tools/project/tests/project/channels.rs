@@ -75,6 +75,41 @@ fn an_entry_that_cannot_work_is_rejected() {
 }
 
 #[test]
+fn a_providers_user_is_linked_unless_a_restriction_depends_on_their_groups() {
+    let linked = CHANNEL.replace(": ann", ": 'acme:ann'");
+    let teams = "teams: { temps: ['group:temps'], desk: ['acme:ann', 'group:desk'] }";
+    for (rule, is_accepted) in [
+        ("deny: files, user: 'acme:ann'", true),
+        ("deny: files, user: desk", true),
+        ("allow: files, user: temps", true),
+        ("deny: files, user: temps", false),
+        ("ask: files, user: contractors", false),
+    ] {
+        let text = format!("{linked}{teams}\nrules: [{{ {rule} }}]");
+        match Files::new().plan(text, &workspace()) {
+            Ok(_) => assert!(is_accepted, "{rule}"),
+            Err(error) => assert!(!is_accepted && error.contains("would evade"), "{error}"),
+        }
+    }
+}
+
+#[test]
+fn different_commands_with_one_key_get_a_warning() {
+    for (key, is_reported) in [("{id}", true), ("cancelled-{id}", false)] {
+        let commands = json!([
+            { "match": "paid", "call": "files/read", "with": { "path": "a" }, "key": "{id}" },
+            { "match": "shipped", "signal": "shipped", "key": "{id}" },
+            { "match": "cancelled", "call": "core.echo/echo", "key": key },
+        ]);
+        let shop = json!({ "kind": "webhook", "secret": "${A}", "commands": commands });
+        let text = format!("channels: {}", json!({ "shop": shop }));
+        let plan = Files::new().plan(text, &workspace()).unwrap();
+        let warnings = plan.warnings.concat();
+        assert_eq!(warnings.contains("the same `key`"), is_reported, "{key}");
+    }
+}
+
+#[test]
 fn a_rule_for_all_tools_warns_that_it_covers_replies() {
     for (first, is_reported) in [("files/read", true), ("channel/reply", false)] {
         let text = format!("{CHANNEL}rules: [{{ allow: {first} }}, {{ deny: '*' }}]");

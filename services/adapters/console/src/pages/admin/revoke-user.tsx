@@ -45,6 +45,12 @@ export function RevokeUser({ id, close }: { id: string; close: () => void }) {
             <b>{countOf(work.quorumCount, 'approval request')}</b> will have too few approvers.
             <Executions ids={ids(work.quorums)} />
           </li>
+          {work.erasures && (
+            <li>
+              <b>{countOf(work.erasures.length, 'erasure request')}</b> will wait until someone else repeats
+              it. <small>{work.erasures.join(', ')}</small>
+            </li>
+          )}
         </ul>
       )}
       <TextField

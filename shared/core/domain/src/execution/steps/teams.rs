@@ -58,7 +58,15 @@ fn changed_approvers(
         return None;
     }
     let bundle = &catalogue.active_policy(&known.workspace)?.bundle;
-    let current = rule.current_approvers(bundle)?;
+    let mut current = rule.current_approvers(bundle)?;
+    // A team still lists someone after `user revoke`.
+    current.retain(|member| match member {
+        Eligible::Principal(id) => {
+            let entry = catalogue.principals().get(&known.workspace, id);
+            entry.is_none_or(|it| it.history.revoked.is_none())
+        }
+        Eligible::Grant(_) => true,
+    });
     let added = &current - &rule.eligible;
     let removed = &(&rule.eligible - &current) | &rule.former_deputies(bundle);
     (!added.is_empty() || !removed.is_empty()).then_some(Change { added, removed })

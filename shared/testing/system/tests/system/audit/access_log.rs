@@ -238,6 +238,18 @@ async fn accesses_on_every_transport_are_recorded_for_their_workspace() {
     let table = world.type_in(&["access-log", "--principal", "vic", "--since", "1h"]);
     table.stdout_has_all(&["denied", "execution.approve", &id]);
     assert!(items(&world.ask(&["access-log", "--until", "1h"])).is_empty());
+    let matching = |filter: &[&str]| summaries(&world.ask(&[&["access-log"], filter].concat()));
+    let about_call = matching(&["--execution", &id, "--owner", "submitter"]);
+    for read in &reads {
+        assert_eq!(
+            about_call.contains(read),
+            !read.contains("yearly"),
+            "{read}"
+        );
+    }
+    let about_others = matching(&["--owner", "vic"]);
+    assert!(about_others.iter().any(|it| it.starts_with("export")));
+    assert!(!about_others.iter().any(|it| it.ends_with("submitter")));
 
     // Pages cover the same records, with and without a time filter.
     let all = items(&all);

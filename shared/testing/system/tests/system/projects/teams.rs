@@ -112,3 +112,34 @@ async fn an_unconfirmed_approver_cannot_exceed_a_limit() {
     assert_eq!(shop.calls(), ["/order"]);
     world.replays_without_differences();
 }
+
+#[tokio::test]
+async fn a_similar_request_does_not_reveal_another_teams_decision() {
+    let shop = Shop::new(
+        "people: { sid: agent }\nteams: { finance: [fay], support: [sid, sue] }\n\
+         rules: [{ ask: shop/order, user: sid, approvers: support }, { ask: shop/order, approvers: finance }]",
+    );
+    let world = shop.up().await;
+    let first = call(&world, "order", "a").await;
+    let first = first["executionId"].as_str().unwrap();
+    world
+        .type_in(&[
+            "--as", "fay", "reject", first, "--reason", "m4rk3r", "--yes",
+        ])
+        .exits(0);
+    let step = json!({ "id": "call", "uses": "shop/order", "with": { "note": "a" } });
+    let draft = json!({ "steps": [step] }).to_string();
+    world.submit(&["Call", "--as", "sid", "--draft", &draft]);
+    let seen_by = |person| {
+        let listed = world.ask(&["--as", person, "ask", "approval.list", r#"{"all":true}"#]);
+        listed["items"][0].clone()
+    };
+    let is_compared = async || seen_by("admin").to_string().contains("m4rk3r");
+    poll("the administrator sees the reason", is_compared).await;
+    let of_decider = seen_by("sue");
+    assert_eq!(of_decider["rejectionCount"], 1);
+    assert!(!of_decider.to_string().contains("m4rk3r"), "{of_decider}");
+    let of_requester = seen_by("sid");
+    assert_eq!(of_requester["actorId"], "sid");
+    assert!(!of_requester.to_string().contains(first), "{of_requester}");
+}

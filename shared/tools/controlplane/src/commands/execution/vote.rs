@@ -337,6 +337,7 @@ async fn fetch_approvals(
     let input = approval::ListInput {
         all: all.then_some(true),
         execution_id: Some(execution),
+        omit_payloads: None,
         limit: Some(PAGE_SIZE),
         cursor: None,
         at_least,

@@ -141,7 +141,7 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
         } else if unapplied.is_empty() {
             ""
         } else {
-            "; `up` has not applied this version yet: see `controlplane status`"
+            "; it differs from the running control plane: see `controlplane diff`"
         };
         let mut rules = count(project.file.rules.len() as u64, "rule");
         if !project.file.examples.is_empty() {

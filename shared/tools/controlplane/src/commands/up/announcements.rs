@@ -28,7 +28,7 @@ use tokio::{
 
 use crate::output::approval::render_brief;
 
-const BLOCKED_STEPS: &str = "/v1/events?type=execution.step.blocked";
+const BLOCKED_STEPS: &str = "/v1/events?type=execution.step.blocked&omitPayloads=true";
 
 /// The page of the console that also lists the calls that wait for other approvers.
 const ALL_APPROVALS: &str = "/approvals?all";
@@ -82,7 +82,7 @@ impl Announcer<'_> {
     /// Announces the calls that have waited since before this start. `follow` reports a failure.
     async fn remind(&mut self) {
         let Ok(api) = admin(self.context) else { return };
-        let Some(waiting) = oldest(&api).await else {
+        let Some(waiting) = oldest(&api, self.is_in_background).await else {
             return;
         };
         if let Some(item) = waiting.items.first().filter(|it| !is_edit(it)) {
@@ -95,7 +95,11 @@ impl Announcer<'_> {
         let mut feed = Feed::endless(&api, BLOCKED_STEPS.to_owned(), false);
         let mut last = None;
         while let Some(event) = feed.next().await? {
-            let input = json!({ "all": true, "executionId": event.string_field("executionId"), "limit": STEPS_MAX });
+            // In the background, the announcement goes to a file, which no erasure covers.
+            let input = json!({
+                "all": true, "executionId": event.string_field("executionId"),
+                "omitPayloads": self.is_in_background, "limit": STEPS_MAX,
+            });
             let waiting: ListOutput = api.call(OperationName::ApprovalList, &input).await?;
             let announces_edits = self.is_in_background;
             let is_new = |it: &&ApprovalSummary| {
@@ -165,14 +169,14 @@ fn admin(context: &Context) -> Result<Api, Failure> {
 }
 
 /// Returns the call that has waited longest, and the number of all.
-async fn oldest(api: &Api) -> Option<ListOutput> {
-    let input = json!({ "all": true, "limit": 1 });
+async fn oldest(api: &Api, omits_payloads: bool) -> Option<ListOutput> {
+    let input = json!({ "all": true, "omitPayloads": omits_payloads, "limit": 1 });
     api.call(OperationName::ApprovalList, &input).await.ok()
 }
 
 /// Returns false if the desktop has rejected the notification. Without one, the line in the terminal remains.
 async fn notify(mut tool: String, context: Context, mut page: String) -> bool {
-    let waiting = async { oldest(&admin(&context).ok()?).await };
+    let waiting = async { oldest(&admin(&context).ok()?, true).await };
     let mut title = "A call is waiting for approval".to_owned();
     if let Some(total) = waiting.await.map(|it| it.total).filter(|it| *it > 1) {
         title = format!("{total} calls are waiting for approval");

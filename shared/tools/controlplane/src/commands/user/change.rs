@@ -7,7 +7,7 @@ use contracts::{
     ids::PrincipalId,
     operations::principal::{ChangeInput, ChangeOutput},
     principal::Permissions,
-    registry::{OperationName, Role},
+    registry::{Grant, OperationName, Role},
 };
 use domain::{
     principal::{administrators::manages_users, version_of},
@@ -56,7 +56,13 @@ pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
         grants: (args.no_grants || !grants.is_empty()).then_some(grants),
         based_on: args.based_on,
     };
-    let (roles, grants) = match args.target.resolve(global)?.of_user(id).await? {
+    let (roles, grants) = match args
+        .target
+        .resolve(global, Grant::PrincipalManage)
+        .await?
+        .of_user(id)
+        .await?
+    {
         Target::Remote(api) => {
             if input.based_on.is_none() {
                 let current = target::try_get(Some(&api), id).await;

@@ -8,7 +8,7 @@ use contracts::{
     ids::PrincipalId,
     operations::principal::{ChangeOutput, OpenVote, RevokeInput, WORK_ITEMS_MAX, Work},
     problem::Code,
-    registry::OperationName,
+    registry::{Grant, OperationName},
 };
 use host::clock::{Ambient as _, System};
 use ops::principals_file::Location;
@@ -44,7 +44,12 @@ pub struct Args {
 pub async fn run(args: Args, global: &GlobalArgs) -> Result<(), Failure> {
     let id = &args.id;
     let screen = global.screen();
-    let target = args.target.resolve(global)?.of_user(id).await?;
+    let target = args
+        .target
+        .resolve(global, Grant::PrincipalManage)
+        .await?
+        .of_user(id)
+        .await?;
     let api = match &target {
         Target::Remote(api) => Some(api),
         Target::File(_, api) => api.as_ref(),
@@ -216,6 +221,14 @@ fn describe(work: &Work, exceptions: Vec<String>) -> String {
             "approval request",
             effect,
             steps,
+        ));
+    }
+    if let Some(erasures) = &work.erasures {
+        sections.push(section(
+            erasures.len() as u64,
+            "erasure request",
+            "suspended until someone else repeats it",
+            erasures.iter().map(ToString::to_string),
         ));
     }
     sections.push("any standing approvals that the user gave also end".to_owned());

@@ -7,7 +7,7 @@ use contracts::{
     ids::{PrincipalId, WorkspaceId},
     operations::principal::{GetInput, GetOutput, PrincipalSummary},
     principal::PrincipalSource,
-    registry::OperationName,
+    registry::{Grant, OperationName},
 };
 use ops::principals_file::Location;
 use terminal::session::GlobalArgs;
@@ -33,7 +33,24 @@ pub enum Target {
 }
 
 impl TargetArgs {
-    pub fn resolve(self, global: &GlobalArgs) -> Result<Target, Failure> {
+    /// `grant` is what the API requires for the command.
+    pub async fn resolve(self, global: &GlobalArgs, grant: Grant) -> Result<Target, Failure> {
+        let target = self.select(global)?;
+        // The file can be edited without any identity, but `--as` must not appear to have been allowed.
+        if let Target::File(_, Some(api)) = &target
+            && global.has_named_identity()
+            && let Ok(caller) = api.current_principal().await
+            && !caller.has(grant)
+        {
+            return Err(Failure::Unsuccessful(format!(
+                "`{}` lacks the grant `{grant}`: use the identity of a user administrator",
+                caller.id
+            )));
+        }
+        Ok(target)
+    }
+
+    fn select(self, global: &GlobalArgs) -> Result<Target, Failure> {
         let workspace = match self.workspace {
             Some(workspace) => workspace,
             None => global.context()?.workspace,

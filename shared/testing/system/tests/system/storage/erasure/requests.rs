@@ -23,6 +23,9 @@ fn request_and_withdraw(world: &World, id: &str) {
         .exits(1)
         .stderr_has("evidence.read");
     as_user(world, "officer", &token, &request("privacy-2", &[id])).exits(0);
+    world
+        .type_in(&["user", "revoke", "officer", "--dry-run"])
+        .stdout_has_all(&["1 erasure request suspended", "privacy-2"]);
     world.ask(&["user", "revoke", "officer"]);
     world
         .type_in(&["erasure", "show", "privacy-2"])

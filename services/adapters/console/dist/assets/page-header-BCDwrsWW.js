@@ -1,0 +1,1 @@
+import{On as e}from"./console-B_i8CZmV.js";function t({title:t,description:n,actions:r}){return e(`div`,{class:`page-header`,children:[e(`div`,{children:[e(`h1`,{children:t}),n&&e(`p`,{children:n})]}),r&&e(`div`,{class:`page-actions`,children:r})]})}export{t};

@@ -1,1 +1,0 @@
-import{On as e}from"./console-D9om-And.js";function t({title:t,description:n,actions:r}){return e(`div`,{class:`page-header`,children:[e(`div`,{children:[e(`h1`,{children:t}),n&&e(`p`,{children:n})]}),r&&e(`div`,{class:`page-actions`,children:r})]})}export{t};

@@ -1,0 +1,1 @@
+import{Kt as e,On as t,Yn as n}from"./console-B_i8CZmV.js";var r=()=>n(`execution.read`)||!n(`execution.approve`);function i({id:n,children:i}){return r()?t(`a`,{href:e(n),children:i}):null}export{r as n,i as t};

@@ -1,1 +1,0 @@
-import{Kt as e,On as t,Yn as n}from"./console-D9om-And.js";var r=()=>n(`execution.read`)||!n(`execution.approve`);function i({id:n,children:i}){return r()?t(`a`,{href:e(n),children:i}):null}export{r as n,i as t};

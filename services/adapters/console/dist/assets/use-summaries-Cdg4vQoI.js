@@ -1,0 +1,1 @@
+import{_r as e,wn as t}from"./console-B_i8CZmV.js";import{n}from"./activity-lNLEzCTj.js";function r(r,i=``){let a=e(new Map),o=e(new Map),s=[...new Set(r)];return t(`${i} ${s}`,async e=>{let t=s.filter(e=>o.current.get(e)!==i);for(let r of await n(t,{},e))a.current.set(r.executionId,r.summary);for(let e of t)o.current.set(e,i)}),a.current}export{r as t};
