@@ -141,7 +141,8 @@ class Story(Check):
         expect(not self.succeeds("ann", *addition), "`--as` a member of a team edits the principals file")
         incidents = self.until(lambda: self.ask("incident.list", code="NO_APPROVER")["items"], "nothing is reported")
         expect(self.refunds[2] in json.dumps(incidents), "the incident names no call", str(incidents))
-        outcome = self.run("controlplane", "--as", "bot", "log", self.refunds[2]).split("Waiting for")[1].splitlines()[0]
+        entry = self.run("controlplane", "--as", "bot", "log", self.refunds[2])
+        outcome = entry.split("Waiting for")[1].splitlines()[0]
         expect("ann" in outcome and "ida" not in outcome, "the call waits for someone who has left", outcome)
         self.write(finance=["ann", "gus"], legal=["bob"])
         self.confirm()
