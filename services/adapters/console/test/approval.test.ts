@@ -80,7 +80,7 @@ test('a call that the viewer corrected does not await their approval', () => {
 
 test('someone without a vote learns why', () => {
   const pending = item(false, { votes: [{ by: 'omar' }] });
-  expect(noVoteReason(pending, { id: 'admin', grants: [] })).toContain('approver role');
+  expect(noVoteReason(pending, { id: 'admin', grants: [] })).toContain('not an approver');
   expect(noVoteReason(pending, { ...maria, id: 'agent' })).toContain('your own request');
   expect(noVoteReason(pending, { ...maria, id: 'omar' })).toContain('already voted');
   expect(noVoteReason(pending, maria)).toContain('other approvers');
